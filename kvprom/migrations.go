@@ -66,11 +66,10 @@ func (c *Collector) collectMigrations(ch chan<- prometheus.Metric) {
 	done, failing, outdated, records := to[0], to[1], to[2], to[3]
 	waiting, expected, left := to[4], to[5], to[6]
 	for _, m := range (*read)(ctx) {
-		// During a rollback, an outdated migration needs nobody yet.
-		holdsUp := m.State == "outdated" && m.WaitsFor == ""
+		needsDecision := m.WaitsFor == "decision"
 		done(bit(m.State == "done"), m.Table, m.Name)
-		failing(bit(m.State == "failing" || m.State == "stalled" || holdsUp), m.Table, m.Name)
-		outdated(bit(m.State == "outdated"), m.Table, m.Name)
+		failing(bit(m.State == "failing" || m.State == "stalled" || needsDecision), m.Table, m.Name)
+		outdated(bit(needsDecision), m.Table, m.Name)
 		records(float64(m.Records), m.Table, m.Name)
 		if m.State == "waiting" {
 			for _, host := range m.Hosts {

@@ -37,12 +37,13 @@ func showsLines(t *testing.T, c prometheus.Collector, lines ...string) {
 func TestMigrations(t *testing.T) {
 	kvtest.Bubble(t, func(t *testing.T) {
 		c, ctx := kvtest.NewGroup(t, 2), t.Context()
-		n, id := c.Node(0), func(i int) kvtable.Key { return kvtable.K(i) }
+		n, id := c.Node(0), func(i int) kvtable.Key { return kvtable.K(i % 10) }
 		old, numbers := kvtable.New("t", id), kvtable.New("t", id)
-		kvtable.NewMigration("m", numbers, func(_ *kv.Tx, i int) error {
+		kvtable.NewMigration("m", numbers, func(tx *kv.Tx, i int) error {
 			if time.Sleep(time.Second); i == 2 {
 				return errors.New("a slip")
 			}
+			tx.Add([]byte("calls"), 1)
 			return nil
 		})
 		must := func(errs ...error) {
@@ -70,14 +71,15 @@ func TestMigrations(t *testing.T) {
 		showsLines(t, host, "done"+of+"1", "failing"+of+"0", "outdated"+of+"0")
 
 		must(old.Prepare(ctx, n), n.Transact(ctx, func(tx *kv.Tx) error { return old.Put(tx, 3) }))
-		showsLines(t, host, "done"+of+"0", "failing"+of+"0", "outdated"+of+"1")
+		showsLines(t, host, "done"+of+"0", "failing"+of+"0", "outdated"+of+"0")
+		must(n.Transact(ctx, func(tx *kv.Tx) error { return old.Put(tx, 11) })) // it replaces 1
 
-		later := kvtable.New("u", id, kvtable.Options[int]{ExpiresVersion: 1})
+		later := kvtable.New("u", id)
 		kvtable.NewMigration("next", later, func(*kv.Tx, int) error { return nil })
 		must(numbers.Prepare(ctx, n), later.Prepare(ctx, n))
-		time.Sleep(2 * time.Second)
+		time.Sleep(10 * time.Second)
 		showsLines(t, host, "failing"+of+"1", "outdated"+of+"1",
-			`waiting{host="",migration="next",node="n1",reason="migration",table="u"} 1`,
-			`waiting{host="",migration="Expires.1",node="n1",reason="migration",table="u"} 1`)
+			`waiting{host="",migration="m",node="n1",reason="decision",table="t"} 1`,
+			`waiting{host="",migration="next",node="n1",reason="migration",table="u"} 1`)
 	})
 }

@@ -69,7 +69,7 @@ var (
 
 var copyStreet = kvtable.NewMigration("copy-street", clients, func(tx *kv.Tx, c Client) error {
 	return addresses.Put(tx, Address{c.ID, c.Street})
-})
+}, kvtable.Repeatable())
 
 func saveClient(tx *kv.Tx, id, street string) error {
 	if err := clients.Put(tx, Client{id, street}); err != nil {
@@ -116,7 +116,7 @@ func ExampleNewMigration_split() {
 		}
 		c.Street = ""
 		return clients.Put(tx, c)
-	})
+	}, kvtable.Repeatable())
 	exitOn(clients.Prepare(ctx, n))
 	waitUntilDone(ctx, n, clearStreet)
 	for c, err := range clients.All(n.Reader(ctx), kvtable.Query{}) {

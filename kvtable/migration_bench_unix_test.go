@@ -26,7 +26,7 @@ func BenchmarkMigration(b *testing.B) {
 	nextVersion := func() *Table[order] {
 		version++
 		orders := New("orders", func(o order) Key { return K(o.ID) },
-			Options[order]{Version: version})
+			Options[order]{Version: version, Allows: []string{fmt.Sprint("to-", version-1)}})
 		orders.Index("state", func(o order) Key { return K(o.State) })
 		return orders
 	}

@@ -120,7 +120,7 @@ func TestMigrationsInTwoFilesAreRefusedWhileBothHaveYetToBegin(t *testing.T) {
 		fillPurses(t, n, pursesNamed("jars"), 3)
 		err := startTogether(t, n, lineTills, otherFileJars)
 		is(t, err, ErrSchema)
-		hasTexts(t, err.Error(), "migration_line_test.go", "migration_outdated_test.go", "one file")
+		hasTexts(t, err.Error(), "migration_line_test.go", "migration_other_file_test.go", "one file")
 
 		must(t, lineTills.Prepare(t.Context(), n))
 		awaitDone(t, n, lineDouble, time.Minute)

@@ -19,6 +19,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/table/deploy"
+	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/kvhttp"
@@ -264,9 +265,9 @@ func TestAMigrationWaitsForOldProgramsAndPausesInARollback(t *testing.T) {
 		if holdCents(t, n, table, paused); paused[0] == 0 || paused[30] == 0 {
 			t.Fatalf("the rollback has not come in the middle: %v", paused)
 		}
-		hasTexts(t, migrationTexts(t, back), fmt.Sprintf("runs on n2 and n3. Finish the "+
-			"deployment, or name the migration in that program's Options.Allows. A program counts "+
-			"as running for a minute after its end. It has passed %d records", paused[30]))
+		hasTexts(t, migrationTexts(t, back), fmt.Sprintf("runs on n2 and n3. %s A program counts as "+
+			"running for a minute after its end. It has passed %d records", format.UnnamedAdvice,
+			paused[30]))
 
 		// An old worker that is never started again counts until it has been silent.
 		s.restart(1, table)
@@ -469,7 +470,7 @@ func TestRequiresRefusesAStartUntilTheMigrationIsDone(t *testing.T) {
 		}
 		awaitDone(t, n, m, time.Minute)
 		must(t, purses(requiring).Prepare(t.Context(), n))
-		must(t, oldPurses().Prepare(t.Context(), n))
+		is(t, oldPurses().Prepare(t.Context(), n), ErrSchema)
 	})
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		fillPurses(t, n, purses(requiring), 3)

@@ -607,8 +607,8 @@ groups:
           summary: The migration {{ $labels.migration }} of the table {{ $labels.table }} fails.
           description: >-
             `kvctl status` shows the error and the record. Correct the record, or deploy a release
-            that mends the migration. It then goes on by itself. If the status says that it is
-            outdated, deploy it under a new name.
+            that mends the migration. It then goes on by itself. If the status says that it
+            waits for a decision, run `kvctl migration repeat` or `accept`.
 
       - alert: HessoniteMigrationWaits
         expr: max by (job, table, migration) (hessonite_migration_waiting{reason!="migration"}) == 1

@@ -165,6 +165,8 @@ type Write struct {
 	TTL       int64       `json:"ttl,omitempty"` // of Set, in ms
 	KeepTTL   bool        `json:"keep_ttl,omitempty"`
 	Overwrite bool        `json:"overwrite,omitempty"` // of Import
+
+	Migration *MigrationCommand `json:"migration,omitempty"` // of Migrate
 }
 
 // Outcome is the answer to a Write.
@@ -175,6 +177,8 @@ type Outcome struct {
 	// Unindexed counts imported records that no program has put into all indexes yet.
 	Unindexed int       `json:"unindexed,omitempty"`
 	LeftOut   []LeftOut `json:"left_out,omitempty"`
+
+	Migration MigrationResult `json:"migration,omitzero"` // of Migrate
 }
 
 // LeftOut is an entry that was not written.

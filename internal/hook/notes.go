@@ -61,6 +61,13 @@ func (n *Notes) set(next note) {
 // Clear forgets everything that was noted with Set.
 func (n *Notes) Clear() { n.Forget(func(any) bool { return true }) }
 
+// Reset forgets everything, also what was noted with Keep.
+func (n *Notes) Reset() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.notes = nil
+}
+
 // Forget is Clear for the keys that match. matches must not use the notes.
 func (n *Notes) Forget(matches func(key any) bool) {
 	if n == nil {

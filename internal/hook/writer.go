@@ -27,6 +27,9 @@ func BeginWrite(tx writer) error { return tx.writes().run.BeginWrite() }
 // EndWrite ends what BeginWrite has begun.
 func EndWrite(tx writer) { tx.writes().run.EndWrite() }
 
+// DryRun calls f, and takes back its writes to a *kv.Tx. See txn.Tx.DryRun.
+func DryRun(tx writer, f func() error) (differs bool, _ error) { return tx.writes().run.DryRun(f) }
+
 // MarkReplaced notes that a run was lost, and that a later run of the same call has succeeded.
 func MarkReplaced(tx writer) { tx.writes().replaced.Store(true) }
 

@@ -37,6 +37,7 @@ func sections() []section {
 			data.GetCommand(), data.SetCommand(), data.DeleteCommand(), data.ScanCommand(),
 			data.CountCommand(), data.WatchCommand(),
 		}},
+		{"Migrations", data.MigrationCommands()},
 		{"More on jobs", append([]console.Command{jobs.DeadCommand(), jobs.ShowCommand()},
 			jobs.SteeringCommands()...)},
 		{"Backups and repairs", []console.Command{

@@ -19,8 +19,8 @@ type Migration struct {
 	Name  string
 	Func  func(*kv.Tx, any) error
 	Site  DeclarationSite
-	// OnRecord stands in for Func in the migration that applies Options.Expires.
-	OnRecord func(*kv.Tx, format.Schema, *format.Record) error
+	// Repeatable says that Func may get a record again, without a question to the operator.
+	Repeatable bool
 }
 
 // AddMigration declares a migration. It panics if the name is invalid or in use.
@@ -34,12 +34,13 @@ func (t *Table) AddMigration(name string, f func(*kv.Tx, any) error) *Migration 
 	}
 	m := &Migration{Table: t, Name: name, Func: f, Site: siteOfCall()}
 	m.register()
+	t.lastTracked.Store(nil)
 	t.Migrations = append(slices.Clone(t.Migrations), m) // an earlier start keeps its own list
 	slices.SortFunc(t.Migrations, func(a, b *Migration) int { return a.Site.Compare(b.Site) })
 	return m
 }
 
-// Done reports whether the migration has passed all records, and is not outdated.
+// Done reports whether the migration has passed all records, and no record has a marker for it.
 func (m *Migration) Done(r kv.Reader) (bool, error) {
 	keys := m.Table.Keys
 	it, err := LookUp(r, keys.DoneMigrations())
@@ -53,7 +54,42 @@ func (m *Migration) Done(r kv.Reader) (bool, error) {
 	if err := all.Decode(keys, keys.DoneMigrations(), it.Value); err != nil {
 		return false, m.Table.ExplainMigrations(err)
 	}
-	return all.IsDone(m.Name), nil
+	if !all.Named(m.Name).Outdated { // each marker sets this flag
+		return all.HasPassed(m.Name), nil
+	}
+	return m.isDoneDespiteFlag(r, all)
+}
+
+// isDoneDespiteFlag is Done for a migration whose pass has ended, and that may have work left.
+func (m *Migration) isDoneDespiteFlag(r kv.Reader, all format.Migrations) (bool, error) {
+	keys := m.Table.Keys
+	it, err := LookUp(r, keys.TrackedMigrations())
+	if err != nil || !it.Exists() {
+		return false, err
+	}
+	all.Tracked, err = format.DecodeTracked(it.Value)
+	if err != nil {
+		return false, m.Table.ExplainMigrations(err)
+	}
+	if all.IsDone(m.Name) || all.IsOutdated(m.Name) {
+		return all.IsDone(m.Name), nil
+	}
+	// The answer false needs no conflict with the catch-up's batches. It could only mislead after a
+	// fence, and setting that changes the keys above.
+	marked, err := keys.FirstMarked(Peek(r), m.Name)
+	if err != nil || marked != "" {
+		return false, err
+	}
+	notes := DoorOf(r).Notes()
+	if notes.Get(m) != nil { // a transaction has only so many scans
+		return true, nil
+	}
+	marked, err = keys.FirstMarked(r, m.Name)
+	if err != nil || marked != "" {
+		return false, err
+	}
+	notes.Set(m, true)
+	return true, nil
 }
 
 // ExplainMigrations turns format.ErrMigrationsFormat into an ErrSchema that names the remedy. It

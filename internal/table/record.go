@@ -56,7 +56,7 @@ func (t *Table) Write(tx *kv.Tx, s format.Schema, old, next *format.Record) erro
 	if err := c.Write(tx); err != nil {
 		return t.explainWriteError(next.ID, err)
 	}
-	return t.outdateIfChanged(tx, old, next)
+	return t.FlagMigrations(tx, s, old, next)
 }
 
 // explainWriteError turns an error of package format about a record into the one that users get.

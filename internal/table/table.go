@@ -52,8 +52,12 @@ type Table struct {
 	lastSchema   atomic.Pointer[parsedSchema]
 	lastTypes    atomic.Pointer[format.Types]
 	lastAccepted atomic.Pointer[acceptedTypes]
+	lastTracked  atomic.Pointer[parsedTracked]
 	Sweeping     sync.Map    // the nodes on which marks are worked off
 	Unbuilt      atomic.Bool // PrepareInBackground has given up
+	// HasUnnamed makes each write read the tracked migrations, although the schema shows none. A
+	// start sets it while hosts of v0.9 may drop that field.
+	HasUnnamed atomic.Bool
 }
 
 // Index is a kvtable.Index without its type.

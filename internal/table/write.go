@@ -106,6 +106,9 @@ func (t *Table) storeDraft(tx *kv.Tx, d Draft, check func(old *format.Record, id
 			return err
 		}
 	}
+	if t.isIdleInDryRun(tx, old, d) {
+		return nil
+	}
 	next, err := t.Successor(tx, s, old, d)
 	if err != nil {
 		return err
@@ -130,14 +133,15 @@ func (t *Table) Successor(
 		return next, err
 	}
 	next = format.Record{ID: d.ID.Text, Version: t.Options.Version, Expires: d.expires}
-	if old != nil {
-		next.Markers = old.Markers
-	}
 	next.Data, err = t.keepFields(tx, old, d.Data)
 	if err != nil {
 		return next, err
 	}
 	if err := t.setExpiry(tx, s.Ranks, old, &next); err != nil {
+		return next, err
+	}
+	next.Markers, err = t.nextMarkers(tx, s, old, &next)
+	if err != nil {
 		return next, err
 	}
 	c := change{table: t, old: old, id: d.ID}

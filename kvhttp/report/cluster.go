@@ -62,23 +62,26 @@ type Migration struct {
 	Table string `json:"table"`
 	// Name is "Expires.N" for the one that applies the table's Options.ExpiresVersion N.
 	Name string `json:"name"`
-	// State is "waiting", "running", "failing", "stalled", "outdated" or "done".
+	// State is "waiting", "running", "failing", "stalled" or "done".
 	State string `json:"state"`
-	// WaitsFor is "program", "migration" or "declaration" while it is waiting.
+	// WaitsFor is "program", "migration", "declaration", "decision" or "level" while it is waiting.
 	WaitsFor string `json:"waits_for"`
 	// Behind is the migration that it waits for, as TABLE/NAME.
 	Behind string `json:"behind"`
-	// Hosts run the programs that it waits for. In other states it has the host that has last worked
-	// on it, if that is known.
+	// Hosts run the programs that it waits for. If it is done, they run programs that do not name
+	// it. In other states it has the host that has last worked on it, if that is known.
 	Hosts []string `json:"hosts"`
 
 	Records     int64   `json:"records"`      // that it has passed
 	Percent     float64 `json:"percent"`      // from 0 to 100, or -1 if that is not known
 	LeftSeconds float64 `json:"left_seconds"` // of work, or -1 if that is not known
+	// Undecided counts the records that wait for `kvctl migration repeat` or `accept`.
+	Undecided int64 `json:"undecided"`
 
 	// These may hold users' data, so only the report of kvctl has them.
-	Error  string `json:"error"`  // of its last try
-	Record string `json:"record"` // the key of the record that has caused Error, if any
+	Error string `json:"error"` // of its last try
+	// Record is the key of the record that has caused Error, or of an undecided one.
+	Record string `json:"record"`
 }
 
 // Notice is something that an operator should know, and may have chosen. Unlike a Problem, it

@@ -43,10 +43,13 @@ func forExport(e admin.Entry, prefixes []admin.KeyPrefix) (admin.Entry, bool) {
 		}
 		return e, true
 	}
+	// A catch-up's progress names records, and the markers say all that matters.
+	all.Begun = slices.DeleteFunc(all.Begun, func(m format.Migration) bool { return m.CatchUp })
 	for i := range all.Begun {
 		m := &all.Begun[i]
 		m.Error = ""
 		m.Record = nil
+		m.Cursor = nil
 		if !isAskedFor {
 			m.After = positionWithin(prefixes, table, m.After)
 			m.Last = positionWithin(prefixes, table, m.Last)

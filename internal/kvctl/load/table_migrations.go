@@ -26,7 +26,7 @@ import (
 // So kvctl compares the lists of a source with those of the cluster before it writes a table's
 // records, and again afterwards. Two positions of one migration count as different. Nobody knows
 // which other tables a function has written, so a rewind of those only says that migrations differ.
-// The migrations for expiries are not compared: they run again after the last record.
+// Dirty markers and ranks travel with their records, and so are not compared.
 
 const otherMigrationsFlag = "other-migrations"
 
@@ -74,38 +74,32 @@ func readMigrations(
 
 // stateOfMigration says how far a migration has changed the records.
 func stateOfMigration(all format.Migrations, name string) string {
-	switch all.StageOf(name) {
-	case format.StageDone:
+	switch {
+	case all.IsOutdated(name):
+		return "has missed a rollback's writes"
+	case all.HasPassed(name): // the records have their own markers
 		return "is done"
-	case format.StageBegun:
+	case all.HasBegun(name):
 		return "is under way"
-	case format.StageOutdated:
-		return "is outdated"
 	}
 	return "has not run"
 }
 
-// withoutExpires returns the migrations that users have declared.
-func withoutExpires(all format.Migrations) format.Migrations {
-	isExpires := func(m format.Migration) bool { return format.IsExpires(m.Name) }
-	return format.Migrations{
-		Begun: slices.DeleteFunc(slices.Clone(all.Begun), isExpires),
-		Done:  slices.DeleteFunc(slices.Clone(all.Done), isExpires),
-	}
+// fitsAllRecords reports whether a migration is about to mark all records, whatever they have had.
+func fitsAllRecords(live format.Migrations, name string) bool {
+	return live.IsOutdated(name) && !live.NeedsAccept(name) && live.Progress(name).Cursor == nil
 }
 
 // migrationDifferences names the migrations that have got further in one place than in the other.
-// One that is outdated in the cluster fits all records, because nobody relies on it, and it never
-// runs again.
 func migrationDifferences(source, live format.Migrations, sourceName string) (all []string) {
 	names := map[string]bool{}
-	for _, m := range slices.Concat(source.Done, source.Begun, live.Done, live.Begun) {
-		names[m.Name] = true
+	for _, name := range slices.Concat(source.Names(), live.Names()) {
+		names[name] = true
 	}
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		there, here := stateOfMigration(source, name), stateOfMigration(live, name)
 		switch {
-		case format.IsExpires(name) || live.IsOutdated(name):
+		case fitsAllRecords(live, name):
 		case there != here:
 			all = append(all, fmt.Sprintf("%s %s in the cluster, and %s in the %s", name, here,
 				there, sourceName))
@@ -171,8 +165,8 @@ func (g *migrationGuard) compare(
 	source := g.source[table]
 	live := lists[table]
 	verdict := strings.Join(migrationDifferences(source, live, sourceName), "; ")
-	isAhead := slices.ContainsFunc(withoutExpires(live).Done, func(m format.Migration) bool {
-		return live.IsDone(m.Name) && !source.IsDone(m.Name)
+	isAhead := slices.ContainsFunc(live.Names(), func(name string) bool {
+		return isWhole(live, name) && !isWhole(source, name)
 	})
 	if verdict != "" && !isAhead {
 		first, err := d.ReadAll(ctx, c,
@@ -196,6 +190,11 @@ func (g *migrationGuard) compare(
 	return verdict, nil
 }
 
+// isWhole reports whether each record has had a migration, or has a marker for it.
+func isWhole(all format.Migrations, name string) bool {
+	return all.HasPassed(name) && !all.IsOutdated(name)
+}
+
 // storeSourceLists gives the tables that compare has chosen the migrations of the source. It must
 // precede the records. After a break, the tables are then still empty, or agree with the source.
 func (g *migrationGuard) storeSourceLists(
@@ -203,10 +202,10 @@ func (g *migrationGuard) storeSourceLists(
 ) error {
 	for _, name := range g.toBring {
 		table := data.TableNamed(name)
-		source := withoutExpires(g.source[name])
-		begun := withoutHosts(source.Begun)
+		source := g.source[name].Portable()
 		w := admin.Write{Action: admin.Import, Overwrite: true}
-		w.Add(admin.Entry{Key: table.BegunMigrations(), Value: format.EncodeMigrations(begun)})
+		w.Add(admin.Entry{Key: table.BegunMigrations(),
+			Value: format.EncodeMigrations(source.Begun)})
 		w.Add(admin.Entry{Key: table.DoneMigrations(),
 			Value: format.EncodeMigrations(source.Done)})
 		o, err := d.WriteWithRetry(ctx, c, w)
@@ -219,7 +218,12 @@ func (g *migrationGuard) storeSourceLists(
 		}
 	}
 	for _, name := range g.toAdopt {
-		if err := adoptMigrations(ctx, c, d, name, withoutExpires(g.source[name])); err != nil {
+		if err := adoptMigrations(ctx, c, d, name, g.source[name].Portable()); err != nil {
+			return fmt.Errorf("the migrations of table %s cannot be stored: %w", name, err)
+		}
+	}
+	for _, name := range slices.Concat(g.toBring, g.toAdopt) {
+		if err := adoptTracked(ctx, c, d, name, g.source[name].Portable().Tracked); err != nil {
 			return fmt.Errorf("the migrations of table %s cannot be stored: %w", name, err)
 		}
 	}
@@ -228,16 +232,17 @@ func (g *migrationGuard) storeSourceLists(
 	return nil
 }
 
-// withoutHosts keeps of each migration what holds in another cluster.
-func withoutHosts(begun []format.Migration) (all []format.Migration) {
-	for _, m := range begun {
-		m.Host = ""
-		m.At = time.Time{}
-		m.Error = ""
-		m.Record = nil
-		all = append(all, m)
+// adoptTracked gives a table the fences of a source, and has writers mark for its other migrations.
+func adoptTracked(
+	ctx context.Context, c *console.Console, d *client.Data, table string, source format.Tracked,
+) error {
+	if len(source) == 0 {
+		return nil
 	}
-	return all
+	command := admin.MigrationCommand{Verb: admin.AdoptMigrations, Table: table,
+		Tracked: format.EncodeMigrations(source)}
+	_, err := d.WriteWithRetry(ctx, c, admin.Write{Action: admin.Migrate, Migration: &command})
+	return err
 }
 
 // adoptMigrations adds to the lists of a table what has run only in the source. Otherwise that
@@ -267,10 +272,10 @@ func adoptMigrations(
 		return nil
 	}
 	done := slices.DeleteFunc(slices.Clone(source.Done), func(m format.Migration) bool {
-		return here.IsDone(m.Name) || here.IsOutdated(m.Name)
+		return here.HasPassed(m.Name) || here.IsOutdated(m.Name)
 	})
-	begun := slices.DeleteFunc(withoutHosts(source.Begun), func(m format.Migration) bool {
-		return here.StageOf(m.Name) != format.StageNew || source.IsDone(m.Name)
+	begun := slices.DeleteFunc(slices.Clone(source.Begun), func(m format.Migration) bool {
+		return here.HasBegun(m.Name) || source.HasPassed(m.Name)
 	})
 	if err := extend(table.DoneMigrations(), here.Done, done); err != nil {
 		return err
@@ -311,32 +316,6 @@ func replaceList(
 	return err
 }
 
-// outdateExpires has the migrations for a table's expiries run again, because the records may have
-// come with those of another Options.ExpiresVersion. It writes only the list of those that are
-// done, which overrides the other. Each batch changes that other one, so a write to it might never
-// succeed.
-func outdateExpires(
-	ctx context.Context, c *console.Console, d *client.Data, table format.Layout,
-) error {
-	all, entries, err := readMigrationsToChange(ctx, c, d, table)
-	if err != nil {
-		return err
-	}
-	var outdated []format.Migration
-	for _, m := range slices.Concat(all.Done, all.Begun) {
-		isListed := slices.ContainsFunc(outdated,
-			func(other format.Migration) bool { return other.Name == m.Name })
-		if format.IsExpires(m.Name) && !isListed {
-			outdated = append(outdated, format.Migration{Name: m.Name, Outdated: true})
-		}
-	}
-	if outdated == nil {
-		return nil
-	}
-	done := append(withoutExpires(all).Done, outdated...)
-	return replaceList(ctx, c, d, table.DoneMigrations(), entries, done)
-}
-
 // migrationsDueTTL is how long the running programs have to notice Layout.MigrationsDue.
 const migrationsDueTTL = 10 * time.Minute
 
@@ -345,13 +324,6 @@ const migrationsDueTTL = 10 * time.Minute
 func (l *loader) releaseMigrations(ctx context.Context, c *console.Console, d *client.Data) error {
 	for _, name := range slices.Sorted(maps.Keys(l.migrations.filled)) {
 		table := data.TableNamed(name)
-		err := outdateExpires(ctx, c, d, table)
-		if err != nil { // a migration may just have ended
-			err = outdateExpires(ctx, c, d, table)
-		}
-		if err != nil {
-			return fmt.Errorf("the expiries of table %s cannot be made due: %w", name, err)
-		}
 		if t := l.tables[table.Prefix]; (t != nil && t.copied) || l.reviewer.table(table).silent {
 			continue // no program runs, and the next start takes them up
 		}

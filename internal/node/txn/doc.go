@@ -15,6 +15,7 @@
 //	outcome.go    lets no outcome leave before these two are done
 //	lock_ahead.go locks what earlier runs have read, with one request
 //	writes.go     collects the writes, and shows them to the run's reads
+//	dry_run.go    takes some of them back
 //	commit.go     commits in one group, or in two phases across groups
 //	last_agent.go lets the home's group commit without a prepare
 //	guard.go      keeps the key of a lock as it is until all writes show

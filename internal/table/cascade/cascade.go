@@ -142,7 +142,7 @@ func (c *cascade) carryOut() error {
 	for _, part := range c.parts {
 		part.table.Keys.DeleteMany(c.tx, part.schema, part.records)
 	}
-	return c.outdateMigrations()
+	return nil
 }
 
 // gather adds children until there are no more. It turns to Restrict only when Cascade yields
@@ -411,22 +411,4 @@ func (c *cascade) planNumbers() (all []table.RawWrite, _ error) {
 		}
 	}
 	return all, nil
-}
-
-// outdateMigrations calls that method of each table in which the cascade deletes or detaches.
-func (c *cascade) outdateMigrations() error {
-	for _, u := range c.updates {
-		if err := u.table.OutdateMigrations(c.tx); err != nil {
-			return err
-		}
-	}
-	for _, part := range c.parts {
-		if len(part.records) == 0 {
-			continue
-		}
-		if err := part.table.OutdateMigrations(c.tx); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -30,7 +30,6 @@ func Delete(tx *kv.Tx, t *table.Table, id table.Key) error {
 		err = deleteWithCascade(tx, t, s, *old)
 	} else {
 		t.Keys.Delete(tx, s, old)
-		err = t.OutdateMigrations(tx)
 	}
 	return cmp.Or(err, table.NoteKey(t, id, true))
 }

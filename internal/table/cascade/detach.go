@@ -150,6 +150,9 @@ func (c *cascade) writeUpdates() error {
 		if err := change.Write(c.tx); err != nil {
 			return err
 		}
+		if err := u.table.FlagMigrations(c.tx, change.Schema, u.old, u.next); err != nil {
+			return err
+		}
 		if u.next.Indexed.Marked() { // as in Table.Write
 			table.DoorOf(c.tx).Notes().Clear()
 		}

@@ -14,13 +14,15 @@
 //	expiry_start.go          the ranks of Options.Expires, and its one refusal
 //	expiry_pass.go           Expires.N, which applies a higher rank to the stored records
 //	expiry_check.go          how a check lengthens expiries
+//	migration_fence.go       whether it names the migrations that it must, and may require others
+//	migration_upgrade.go     what becomes of the migrations of v0.9
 //	trials.go                what a start that fails must take back
 //
 // After the start, these run in the background of the node:
 //
 //	upkeep*.go, roster.go    which programs run, and which work is due
 //	check*.go, tidy.go       Check, and the checks that nobody has asked for
-//	migration*.go            migrations
+//	migration*.go            migrations, and their catch-up after a rollback
 //	sweeper.go               the wait for marks, and for kvctl (kvctl_request.go)
 //
 // It owns a table's roster, its checks, its accepted declarations and the progress of its

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +17,7 @@ import (
 )
 
 // This file has the transactions of a migration. The first stores the highest ID, at which the
-// migration ends.
+// migration ends. The catch-up, and the marking of an outdated migration, use the same batches.
 //
 // A batch lists up to 256 IDs after the stored position, outside of its transaction, so that
 // inserts do not conflict with it. The transaction reads the position again, reads each record just
@@ -41,8 +42,19 @@ const (
 	maxErrorText = 500
 )
 
+// phase is the kind of a migration's next batch.
+type phase int
+
+const (
+	passing    phase = iota // calls the function with the records of the range
+	marking                 // see markOutdated; it interrupts the pass
+	catchingUp              // see catchUp
+)
+
 // migrationBatch is what one transaction of a migration has found and done.
 type migrationBatch struct {
+	all      format.Migrations // before it
+	phase    phase
 	from     format.Migration // the progress for which it has listed its records
 	progress format.Migration // afterwards
 	stage    format.Stage     // afterwards
@@ -65,33 +77,56 @@ func (m *migrator) readState(r kv.Reader, b *migrationBatch) (bool, error) {
 		return false, err
 	}
 	b.stage = all.StageOf(m.Name)
-	b.progress = all.Named(m.Name)
-	if b.stage == format.StageNew {
-		b.progress = format.Migration{Name: m.Name}
+	b.all = all
+	b.progress = all.Progress(m.Name)
+	switch {
+	case all.IsOutdated(m.Name):
+		b.phase = marking
+	case all.HasPassed(m.Name):
+		b.phase = catchingUp
+	default:
+		b.phase = passing
 	}
 	b.isFirst = all.First(m.start.entry.Migrations) == m.Name
 	b.wait = m.site.Obstacle(running, m.Name)
 	b.noted = running.Behind
-	if !b.isFirst || b.stage == format.StageOutdated || b.wait.For != "" {
+	if !b.isFirst || b.wait.For != "" {
 		return false, nil
 	}
-	// Only the beginning must not race with that of another migration. A batch would conflict with
-	// those for the expiries of other tables.
-	if b.stage == format.StageBegun || format.IsExpires(m.Name) {
+	// Only the beginning must not race with that of another migration.
+	if b.stage == format.StageBegun {
 		r = table.Peek(r)
 	}
-	behind, err := m.findBlocker(r)
+	behind, err := m.findBlocker(r, all)
 	if err != nil {
 		return false, err
 	}
-	b.wait = format.WaitBehind(behind)
-	// A process that fails keeps no turn, because another one may run a release that mends it.
 	p := b.progress
+	switch {
+	case behind != "":
+		b.wait = format.WaitBehind(behind)
+	case all.NeedsLevel(m.Name) && !hasMarkers(m.n):
+		b.wait.For = format.WaitsForLevel
+	case m.awaitsDecision(p):
+		b.wait.For = format.WaitsForDecision
+	}
+	// A process that fails keeps no turn, because another one may run a release that mends it.
 	isTaken := p.Host != m.site.ID && p.Error == "" && m.n.Now().Sub(p.At).Abs() < turnLength
-	return behind == "" && !isTaken, nil
+	return b.wait.For == "" && !isTaken, nil
 }
 
-// begin fixes the range of a migration that may run, unless it has one.
+// needsRange reports whether the migration has yet to begin.
+func (b *migrationBatch) needsRange() bool { return b.phase == passing && b.progress.Last == nil }
+
+// isAt reports whether the migration still stands where it did for an earlier batch.
+func (b *migrationBatch) isAt(earlier migrationBatch) bool {
+	p := b.progress
+	return b.phase == earlier.phase && p.HasRangeOf(earlier.from) &&
+		bytes.Equal(p.Cursor, earlier.from.Cursor)
+}
+
+// begin fixes the range of a migration that may run, unless it has one. From then on, the writers
+// that do not name it mark their records.
 func (m *migrator) begin(ctx context.Context) (migrationBatch, error) {
 	var b migrationBatch
 	err := m.n.Transact(ctx, func(tx *kv.Tx) error {
@@ -99,7 +134,7 @@ func (m *migrator) begin(ctx context.Context) (migrationBatch, error) {
 		if err != nil {
 			return err
 		}
-		if !may || b.progress.Last != nil {
+		if !may || !b.needsRange() {
 			return nil
 		}
 		b.progress.Last, err = lastID(tx, m.Table)
@@ -111,7 +146,7 @@ func (m *migrator) begin(ctx context.Context) (migrationBatch, error) {
 	return b, err
 }
 
-// runBatch migrates the next records, if this process may.
+// runBatch works on the next records, if this process may.
 func (m *migrator) runBatch(ctx context.Context) (migrationBatch, error) {
 	ctx, cancel := context.WithTimeout(ctx, batchLimit)
 	defer cancel()
@@ -123,15 +158,18 @@ func (m *migrator) runBatch(ctx context.Context) (migrationBatch, error) {
 	if err := m.noteBehind(ctx, b); err != nil {
 		return b, err
 	}
-	if !may {
+	switch {
+	case b.stage == format.StageBegun && b.phase == catchingUp &&
+		b.wait.For == format.WaitsForProgram:
+		return b, m.endBesideStranger(ctx)
+	case !may:
 		return b, nil
-	}
-	if b.progress.Last == nil {
+	case b.needsRange():
 		return m.begin(ctx)
 	}
 	// A scan in the transaction would conflict with each insert in its range.
 	b.from = b.progress
-	keys, err := m.keysAfter(ctx, b.from)
+	keys, err := m.nextKeys(ctx, b)
 	if err != nil {
 		return b, err
 	}
@@ -140,34 +178,49 @@ func (m *migrator) runBatch(ctx context.Context) (migrationBatch, error) {
 	if b.offered > 0 {
 		b.first = m.Table.Keys.Record(ids[0].Text)
 	}
+	listed := b
 	err = m.n.Transact(ctx, func(tx *kv.Tx) error {
 		b.runs++
 		may, err := m.readState(tx, &b)
 		if err != nil {
 			return err
 		}
-		p := &b.progress
-		if !may || !p.HasRangeOf(b.from) {
+		if !may || !b.isAt(listed) {
 			return nil
 		}
-		b.passed, err = m.migrateSome(tx, ids, p)
+		b.passed, err = m.visitSome(tx, ids, &b)
 		if err != nil {
 			return err
 		}
-		if b.passed > 0 {
-			p.After = []byte(keys[b.passed-1])
-		}
-		isLast := b.passed == 0 || string(p.After) == string(p.Last)
-		return m.store(tx, &b, isLast)
+		return m.store(tx, &b, b.advance(keys, m.size))
 	})
 	return b, err
 }
 
-// keysAfter returns the stored IDs for the next batch.
-func (m *migrator) keysAfter(ctx context.Context, p format.Migration) (ids []string, _ error) {
-	base := []byte(m.Table.Keys.Records())
-	behind := func(id []byte) []byte { return slices.Concat(base, id, []byte{0}) }
-	rest := kv.Between(behind(p.After), behind(p.Last))
+// advance moves the position past the keys that the batch has passed, of at most limit that it has
+// listed. It reports whether that ends the pass, the marking or the round.
+func (b *migrationBatch) advance(keys []string, limit int) (isLast bool) {
+	if b.passed == 0 {
+		return true
+	}
+	p := &b.progress
+	position := []byte(keys[b.passed-1])
+	if b.phase == passing {
+		p.After = position
+		return bytes.Equal(p.After, p.Last)
+	}
+	p.Cursor = position
+	return b.passed == len(keys) && len(keys) < limit
+}
+
+// nextKeys returns the stored IDs for the next batch.
+func (m *migrator) nextKeys(ctx context.Context, b migrationBatch) (ids []string, _ error) {
+	base := []byte(m.prefixFor(b.phase))
+	rest := kv.After(slices.Concat(base, b.from.Cursor))
+	if b.phase == passing {
+		behind := func(id []byte) []byte { return slices.Concat(base, id, []byte{0}) }
+		rest = kv.Between(behind(b.from.After), behind(b.from.Last))
+	}
 	r := m.n.Reader(ctx, kv.Linearizable())
 	for it, err := range r.Scan(base, kv.KeysOnly(), rest, kv.Limit(m.size)) {
 		if err != nil {
@@ -178,37 +231,63 @@ func (m *migrator) keysAfter(ctx context.Context, p format.Migration) (ids []str
 	return ids, nil
 }
 
-// store writes what a batch has done. It reads the lists again, because the function's writes may
-// have outdated another migration.
-func (m *migrator) store(tx *kv.Tx, b *migrationBatch, isLast bool) error {
-	all, _, err := ReadMigrations(tx, m.Table)
-	if err != nil {
-		return err
+// prefixFor returns the prefix of the keys that the batches of a phase go through.
+func (m *migrator) prefixFor(p phase) string {
+	if p == catchingUp {
+		return m.Table.Keys.Markers(m.Name)
 	}
+	return m.Table.Keys.Records()
+}
+
+// store writes what a batch has done. It reads the lists again, because the function's writes may
+// have marked records for another migration.
+func (m *migrator) store(tx *kv.Tx, b *migrationBatch, isLast bool) error {
 	p := &b.progress
-	p.Worked += m.working.Elapsed()
+	if b.phase == catchingUp && b.from.Cursor == nil { // a round begins
+		p.Worked = 0
+	}
+	if b.phase != marking {
+		p.Worked += m.working.Elapsed()
+	}
 	p.Host = m.site.ID
 	p.At = tx.Now().UTC()
 	p.Error = ""
 	p.Record = nil
-	p.Expected = max(p.Expected, m.counted.Load())
-	if isLast {
-		m.Table.Keys.WriteDone(tx, &all, m.Name, p.Records)
-	} else {
-		m.Table.Keys.WriteProgress(tx, &all, *p)
-	}
+	m.noteExpected(b.phase, p)
+	all, err := editMigrations(tx, m.Table, func(all *format.Migrations) error {
+		tracking := all.Track(m.Name)
+		tracking.Marked = tracking.Marked || b.phase == marking
+		all.SetProgress(*p)
+		switch {
+		case !isLast:
+		case b.phase == passing:
+			all.SetPassed(m.Name, p.Records, p.At)
+		case b.phase == marking:
+			all.SetOutdated(m.Name, false)
+		default:
+			return m.endRound(tx, all, p)
+		}
+		return nil
+	})
 	b.stage = all.StageOf(m.Name)
 	b.wrote = true
-	return nil
+	return err
 }
 
-// migrateSome migrates the records of some IDs, and counts them in p. It stops early if the
-// transaction has grown large or long, and returns how many IDs it has passed.
-func (m *migrator) migrateSome(tx *kv.Tx, ids []table.Key, p *format.Migration) (int, error) {
+// noteExpected stores the count of the table's records, which only the pass has to get through.
+func (m *migrator) noteExpected(at phase, p *format.Migration) {
+	if at == passing {
+		p.Expected = max(p.Expected, m.counted.Load())
+	}
+}
+
+// visitSome works on the records of some IDs, and counts them in the batch's progress. It stops
+// early if the transaction has grown large or long, and returns how many IDs it has passed.
+func (m *migrator) visitSome(tx *kv.Tx, ids []table.Key, b *migrationBatch) (int, error) {
 	t := m.Table
 	had := tx.Room()
 	began := clock.Start()
-	ahead := &table.RangeAhead{Table: t.Name, Last: string(p.Last)}
+	ahead := &table.RangeAhead{Table: t.Name, Last: string(b.progress.Last)}
 	table.DoorOf(tx).Notes().Keep(table.RangeNote{}, ahead)
 	passed := 0
 	for some := range slices.Chunk(ids, table.ReadAtOnce) {
@@ -220,12 +299,8 @@ func (m *migrator) migrateSome(tx *kv.Tx, ids []table.Key, p *format.Migration) 
 		}
 		for _, id := range some {
 			ahead.Current = id
-			exists, err := migrate(tx, m.Migration, id)
-			if err != nil {
+			if err := m.visit(tx, id, b); err != nil {
 				return 0, err
-			}
-			if exists {
-				p.Records++
 			}
 			passed++
 			isLarge := steps.HasWrittenMuch(tx, had, 8*steps.Size) || tx.Room().Scans < had.Scans/2
@@ -237,6 +312,26 @@ func (m *migrator) migrateSome(tx *kv.Tx, ids []table.Key, p *format.Migration) 
 	return passed, nil
 }
 
+// visit does with one record what the phase of the batch asks for.
+func (m *migrator) visit(tx *kv.Tx, id table.Key, b *migrationBatch) error {
+	switch b.phase {
+	case marking:
+		return m.markOutdated(tx, id, &b.progress)
+	case catchingUp:
+		return m.catchUp(tx, id, &b.progress, m.mayRepeat(b.all))
+	}
+	if b.all.Tracked.Of(m.Name).Marked {
+		if err := m.clearMarker(tx, id); err != nil {
+			return err
+		}
+	}
+	exists, err := migrate(tx, m.Migration, id)
+	if exists {
+		b.progress.Records++
+	}
+	return err
+}
+
 // migrate calls the migration's function with one record, if that exists. It returns a panic as an
 // error, because that would end the process, and again at each start.
 func migrate(tx *kv.Tx, m *table.Migration, id table.Key) (exists bool, err error) {
@@ -245,16 +340,6 @@ func migrate(tx *kv.Tx, m *table.Migration, id table.Key) (exists bool, err erro
 			err = fmt.Errorf("panic: %v", p)
 		}
 	}()
-	if m.OnRecord != nil {
-		rec, s, err := m.Table.ReadToWrite(tx, id, new(format.Record))
-		if err != nil {
-			return false, err
-		}
-		if rec == nil {
-			return false, nil
-		}
-		return true, m.OnRecord(tx, s, rec)
-	}
 	v := m.Table.NewValue()
 	err = m.Table.Get(tx, id, v)
 	if errors.Is(err, kv.ErrNotFound) {
@@ -282,19 +367,18 @@ func (m *migrator) noteFailure(
 			return err
 		}
 		p := b.progress
-		if !may || p.Last == nil || !p.HasRangeOf(failed.from) {
+		if !may || b.needsRange() || !b.isAt(failed) {
 			return nil
-		}
-		all, _, err := ReadMigrations(tx, m.Table)
-		if err != nil {
-			return err
 		}
 		p.Host = m.site.ID
 		p.At = tx.Now().UTC()
 		p.Error = text
 		p.Record = record
-		p.Expected = max(p.Expected, m.counted.Load())
-		m.Table.Keys.WriteProgress(tx, &all, p)
-		return nil
+		m.noteExpected(b.phase, &p)
+		_, err = editMigrations(tx, m.Table, func(all *format.Migrations) error {
+			all.SetProgress(p)
+			return nil
+		})
+		return err
 	})
 }

@@ -13,8 +13,8 @@ import (
 )
 
 // This file puts the migrations of all of a node's tables into one line, of which only the first
-// may run. Outdated ones are at its head, and hold it up. Then come those that have begun, and then
-// the rest, each in the order in which they are written. The migrations for expiries are not in it.
+// may run. Those that have begun or must catch up are at its head, and the rest follow, each in the
+// order in which they are written.
 
 // queued is a migration in the line.
 type queued struct {
@@ -25,9 +25,6 @@ type queued struct {
 
 	// accepted is the start that runs it. It is nil until the node has accepted one.
 	accepted *startup
-	// isRequired says that the program only requires it. It is then in the line if it is outdated:
-	// the others rely on it, and the start that has checked it may have come before that write.
-	isRequired bool
 	// isForeign says that its table is not prepared on this node. It is then in the line unless
 	// that table is empty, because nobody may be there to note it as done.
 	isForeign bool
@@ -50,9 +47,6 @@ func (s *startup) candidates() []queued {
 			start = s
 		}
 		prepared[start.Name] = true
-		for _, name := range start.Options.Requires {
-			all = append(all, queued{table: start.Table, name: name, isRequired: true})
-		}
 		for _, m := range start.toRun {
 			q := queued{table: m.Table, name: m.Name, place: m.Site}
 			if start == k.running {
@@ -88,7 +82,7 @@ func (s *startup) readLine(r kv.Reader) ([]queued, error) {
 	var line []queued
 	for _, q := range candidates {
 		q.stage = lists[q.table].StageOf(q.name)
-		if q.stage == format.StageDone || (q.isRequired && q.stage != format.StageOutdated) {
+		if q.stage >= format.StageDone {
 			continue
 		}
 		if q.isForeign {
@@ -134,15 +128,15 @@ func readLists(r kv.Reader, of []queued) (map[*table.Table]format.Migrations, er
 	return lists, nil
 }
 
-// findBlocker returns the migration that this one waits for, as TABLE/NAME, or "". The one for
-// expiries waits only for its own table.
-func (m *migrator) findBlocker(r kv.Reader) (string, error) {
+// findBlocker returns the migration that this one waits for, as TABLE/NAME, or "". It takes what
+// the migration's own table has stored.
+func (m *migrator) findBlocker(r kv.Reader, own format.Migrations) (string, error) {
+	if name := own.FirstToAccept(); name != "" {
+		return m.Table.Name + "/" + name, nil
+	}
 	line, err := m.start.readLine(r)
 	if err != nil {
 		return "", err
-	}
-	if format.IsExpires(m.Name) {
-		line = slices.DeleteFunc(line, func(q queued) bool { return q.table != m.Table })
 	}
 	if len(line) == 0 || (line[0].table == m.Table && line[0].name == m.Name) {
 		return "", nil

@@ -47,6 +47,8 @@ type migrator struct {
 	backoff time.Duration   // the last pause after a failure; 0 after a success
 	working clock.Stopwatch // since the end of the last batch, wait or failure
 	counted atomic.Int64    // the records of the table; 0 until they are counted
+	// hasEndedRound says that this process has gone through the markers to their end.
+	hasEndedRound bool
 
 	// The log has each wait and each error once.
 	loggedWait  string
@@ -57,7 +59,6 @@ type migrator struct {
 
 // startMigrations runs those of an accepted start in the background, until superseded ends.
 func (s *startup) startMigrations(ctx, superseded context.Context) {
-	s.watchPredated(superseded)
 	if len(s.toRun) == 0 {
 		return
 	}
@@ -67,9 +68,8 @@ func (s *startup) startMigrations(ctx, superseded context.Context) {
 		defer cancel()
 		stop := context.AfterFunc(superseded, cancel)
 		defer stop()
-		for ctx.Err() == nil {
-			s.runMigrations(ctx)
-			s.awaitMigrationsDue(ctx)
+		for mayPass := true; ctx.Err() == nil; mayPass = s.awaitMigrationsDue(ctx) {
+			s.runMigrations(ctx, mayPass)
 		}
 	})
 }
@@ -100,33 +100,46 @@ func (s *startup) beginNext(ctx context.Context) bool {
 
 // tryToBegin fixes the range of a migration, if that may run and the store answers in time.
 func (s *startup) tryToBegin(ctx context.Context, name string) (isDone bool) {
-	ctx, cancel := steps.WithShareOfDeadline(ctx, beginWait)
-	defer cancel()
-	b, err := s.newMigrator(name).begin(ctx)
+	m := s.newMigrator(name)
+	begin := func() (migrationBatch, error) {
+		ctx, cancel := steps.WithShareOfDeadline(ctx, beginWait)
+		defer cancel()
+		return m.begin(ctx)
+	}
+	b, err := begin()
+	if err == nil && m.raiseLevelFor(ctx, b) {
+		b, err = begin()
+	}
 	return err == nil && b.stage == format.StageDone
+}
+
+// raiseLevelFor reports whether a batch has waited for the feature level, and that has risen now.
+func (m *migrator) raiseLevelFor(ctx context.Context, b migrationBatch) bool {
+	return b.wait.For == format.WaitsForLevel &&
+		raiseLevel(ctx, m.n, fmt.Sprintf("the migration %s of the table %s", m.Name, m.Table.Name))
 }
 
 // newMigrator returns the migrator for a name, which must be in the start's entry.
 func (s *startup) newMigrator(name string) *migrator {
-	m := &migrator{
-		start:   s,
-		n:       s.n,
-		site:    format.SiteOf(s.n),
-		log:     hook.NodeOf(s.n).Logger().With("table", s.Name, "migration", name),
-		size:    steps.Size,
-		working: clock.Start(),
+	return &migrator{
+		Migration: s.toRun[slices.Index(s.entry.Migrations, name)],
+		start:     s,
+		n:         s.n,
+		site:      format.SiteOf(s.n),
+		log:       hook.NodeOf(s.n).Logger().With("table", s.Name, "migration", name),
+		size:      steps.Size,
+		working:   clock.Start(),
 	}
-	m.Migration = s.toRun[slices.Index(s.entry.Migrations, name)]
-	return m
 }
 
 // runMigrations runs the table's migrations in their order, until all are done or ctx has ended.
-func (s *startup) runMigrations(ctx context.Context) {
+// Without mayPass, it stops at the first whose pass has not ended.
+func (s *startup) runMigrations(ctx context.Context, mayPass bool) {
 	for ctx.Err() == nil {
 		// After an error this gives the first of all, whose loop tries again, and logs.
 		all, _ := s.lookUpMigrations(ctx)
-		name := all.First(s.entry.Migrations[:len(s.toRun)])
-		if name == "" {
+		name := all.First(s.entry.Migrations)
+		if name == "" || (!mayPass && !all.HasPassed(name)) {
 			return
 		}
 		s.newMigrator(name).run(ctx)
@@ -140,23 +153,34 @@ func (s *startup) lookUpMigrations(ctx context.Context) (format.Migrations, erro
 	return s.Keys.ReadMigrations(s.n.Reader(ctx))
 }
 
-// awaitMigrationsDue returns when there is a migration to run again, or ctx has ended.
-func (s *startup) awaitMigrationsDue(ctx context.Context) {
+// awaitMigrationsDue returns when a migration has work again, or ctx has ended. A catch-up may run
+// at any time. A pass must wait until kvctl has brought all records back, and mayPass says so.
+func (s *startup) awaitMigrationsDue(ctx context.Context) (mayPass bool) {
 	for steps.Sleep(ctx, LookEvery) {
-		if s.areMigrationsDue(ctx) {
-			return
+		mayPass, mayCatchUp, err := s.lookForMigrations(ctx)
+		s.logWork(ctx, "look for migrations", table.UnlessGarbled(err))
+		if mayPass || mayCatchUp {
+			return mayPass
 		}
 	}
+	return false
 }
 
-// areMigrationsDue reports whether a migration must run again, and false after an error. It waits
-// until kvctl has brought all records back.
-func (s *startup) areMigrationsDue(ctx context.Context) bool {
+// lookForMigrations is one look of awaitMigrationsDue.
+func (s *startup) lookForMigrations(ctx context.Context) (mayPass, mayCatchUp bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, steps.LeaseTime)
 	defer cancel()
-	r := s.n.Reader(ctx)
-	due, err := table.LookUp(r, s.Keys.MigrationsDue())
-	return err == nil && due.Exists()
+	items, err := s.n.Reader(ctx).GetMany(append(s.Keys.MigrationKeys(), s.Keys.MigrationsDue()))
+	if err != nil {
+		return false, false, err
+	}
+	all, err := s.Keys.DecodeMigrations(items)
+	if err != nil {
+		return false, false, err
+	}
+	mayPass = items[len(items)-1].Exists()
+	mayCatchUp = all.HasPassed(all.First(s.entry.Migrations))
+	return mayPass, mayCatchUp, s.adoptIfNeeded(ctx, all)
 }
 
 // run makes batches until the migration is done, another one of the table goes first, or ctx has
@@ -179,7 +203,9 @@ func (m *migrator) run(ctx context.Context) {
 		case err != nil:
 			rest = max(rest, m.handleFailure(ctx, b, err))
 		case b.stage == format.StageDone:
-			if b.wrote || m.loggedRun {
+			if b.phase == catchingUp && b.wrote {
+				m.log.Info("a migration has caught up", "records", b.progress.Records)
+			} else if b.wrote || m.loggedRun {
 				m.log.Info("a migration is done", "records", b.progress.Records)
 			}
 			return
@@ -187,9 +213,10 @@ func (m *migrator) run(ctx context.Context) {
 			return
 		case b.wrote:
 			m.handleSuccess(b)
-			if b.progress.Expected == 0 {
+			if b.phase == passing && b.progress.Expected == 0 {
 				startCounting()
 			}
+		case m.raiseLevelFor(ctx, b):
 		default:
 			m.logWait(b)
 			rest = MigrationPoll
@@ -229,6 +256,14 @@ func (m *migrator) handleSuccess(b migrationBatch) {
 	default:
 		m.size = min(b.passed+b.passed/8+1, steps.Size)
 	}
+	m.backoff = 0
+	m.loggedError = ""
+	if b.phase == catchingUp && b.progress.Cursor == nil {
+		m.hasEndedRound = true
+	}
+	if b.progress.Undecided > 0 { // it only looks again, and still waits
+		return
+	}
 	if !m.loggedRun || m.sinceLine.Elapsed() >= steps.ProgressEvery {
 		p := b.progress
 		args := []any{"records", p.Records}
@@ -239,9 +274,7 @@ func (m *migrator) handleSuccess(b migrationBatch) {
 		m.loggedRun = true
 		m.sinceLine = clock.Start()
 	}
-	m.backoff = 0
 	m.loggedWait = ""
-	m.loggedError = ""
 }
 
 // handleFailure halves the batch, reports the error, and returns how long to pause. Halving makes a
@@ -276,21 +309,24 @@ func (m *migrator) handleFailure(ctx context.Context, b migrationBatch, err erro
 
 // logWait says why the migration does not go on, once for each reason.
 func (m *migrator) logWait(b migrationBatch) {
-	isOutdated := b.stage == format.StageOutdated
-	wait := fmt.Sprint(isOutdated, b.wait)
+	wait := fmt.Sprint(b.wait)
 	if wait == m.loggedWait {
 		return
 	}
 	m.loggedWait = wait
 	m.loggedRun = false
-	switch {
-	case isOutdated:
-		m.log.Warn("a migration is outdated, because a release from before it has written; " +
-			"give it a new name")
-	case b.wait.For == format.WaitsForProgram:
+	switch b.wait.For {
+	case format.WaitsForProgram:
 		m.log.Info("a migration waits for the end of a program that does not know it",
 			"hosts", b.wait.Hosts)
-	case b.wait.For == format.WaitsForMigration:
+	case format.WaitsForMigration:
 		m.log.Info("a migration waits for another one", "behind", b.wait.Migration)
+	case format.WaitsForLevel:
+		m.log.Warn("a migration waits for the feature level; once no host needs to go back to " +
+			"v0.9, run `kvctl level max`")
+	case format.WaitsForDecision:
+		m.log.Warn("a migration waits for a decision, because it would change records again that "+
+			"a program without its name has written. "+format.DecisionAdvice(m.Table.Name, m.Name),
+			"records", b.progress.Undecided, "example", string(b.progress.Example))
 	}
 }

@@ -113,7 +113,7 @@ func (s *startup) register(ctx context.Context) error {
 	if err := steps.MendSchema(ctx, n, t, false); err != nil {
 		return err
 	}
-	if err := checkRequires(ctx, n, t); err != nil {
+	if err := s.prepareMigrations(ctx); err != nil {
 		return err
 	}
 	if err := s.checkOrder(ctx); err != nil {
@@ -126,9 +126,6 @@ func (s *startup) register(ctx context.Context) error {
 		return err
 	}
 	if err := s.edit(ctx, s.noteTrials); err != nil {
-		return err
-	}
-	if err := s.findPredated(ctx); err != nil {
 		return err
 	}
 	// All are registered before one is built, so that the first build writes the keys of all.

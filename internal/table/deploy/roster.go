@@ -23,9 +23,9 @@ import (
 
 const (
 	// LookEvery is how often a process looks at the roster.
-	LookEvery = 15 * time.Second
+	LookEvery = SilenceLimit / 4
 	// SilenceLimit is after how long a silence a program counts as ended.
-	SilenceLimit = 4 * LookEvery
+	SilenceLimit = format.SilenceLimit
 	// maxNodes bounds an entry, because a worker has a new ID at each start.
 	maxNodes = 64
 )

@@ -160,6 +160,9 @@ func newStartup(ctx context.Context, n *kv.Node, t *table.Table) (*startup, erro
 		s.entry.Migrations = append(s.entry.Migrations, m.Name)
 	}
 	s.entry.Allows = union(nil, slices.Concat(t.Options.Requires, t.Options.Allows)...)
+	if hasMarkers(n) { // below that level there is no fence, and v0.9 would drop the field
+		s.entry.Requires = s.required()
+	}
 	if err := s.takeRank(ctx, accepted, format.DecodeRoster(running.Value)); err != nil {
 		return nil, err
 	}
@@ -197,7 +200,10 @@ func (s *startup) Accept(tx *kv.Tx) error {
 	accepted.Start(s.ownType, s.cleared)
 	s.acceptBuild(&accepted, tx.Now().UTC())
 	s.acceptRank(&accepted)
-	s.acceptMigrations(tx, &accepted)
+	if err := s.judgeMigrations(tx, true); err != nil {
+		return err
+	}
+	accepted.KnowsMarkers = true
 	if value := accepted.Encode(); !bytes.Equal(value, stored.Value) {
 		tx.Set(s.Keys.Accepted(), value, kv.Reserved())
 	}

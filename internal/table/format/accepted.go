@@ -22,9 +22,13 @@ type Accepted struct {
 
 	// What v0.8 has stored lacks the rest.
 	Expiry Expiry `json:"expiry,omitzero"`
-	// Named has the migrations that any release of a program has named, by its main package.
+	// Only v0.9 writes these two. Named has the migrations that any release of a program has named,
+	// by its main package.
 	Named    map[string][]string  `json:"named,omitempty"`
 	Required map[string]time.Time `json:"required,omitempty"` // since when
+
+	// KnowsMarkers is set by each start, and dropped by one of v0.9 or earlier.
+	KnowsMarkers bool `json:"knowsMarkers,omitempty"`
 }
 
 // Executable is a build that has started.

@@ -12,7 +12,7 @@
 //	roster.go      the programs that are running
 //	checks.go      what their checks have found
 //	question.go    whether they agree with a starting build on the keys of a record
-//	migration*.go  how far migrations have got, and what they wait for
+//	migration*.go  how far migrations have got, their fences, and what they wait for
 //	sum.go         the counters of sums
 //	search.go      the name of a search's index
 //	sequence.go    the record that holds the last number of a sequence
@@ -62,6 +62,11 @@
 // "records" it has passed, and the time "at" which it last stored anything. One that has begun also
 // has the last ID that it has passed ("after") and the one with which it ends ("last"), both in
 // base64; the records of the table at its beginning ("expected"); the nanoseconds that it has
-// "worked"; and the "host", the "error" and the "record" (a key in base64) of its last attempt. An
-// entry in either list may be "outdated", by the build "outdatedBy". Expires.N then runs again.
+// "worked"; and the "host", the "error" and the "record" (a key in base64) of its last attempt. A
+// catch-up has an entry in g/begun with "catchUp", its "cursor", and the records that wait for a
+// decision ("skipped", "undecided", "example"). An entry of a pass may be "outdated", which makes
+// v0.9 distrust the migration. If it is "outdatedBy" "markers", the records say which of them need
+// the migration. Otherwise any may.
+//
+// The key g/tracked lists the migrations that writers must name, each with the flags of [Tracking].
 package format

@@ -47,7 +47,8 @@ func (all Markers) Find(migration string) (_ Marker, found bool) {
 // With returns the markers with m in place of any other for its migration.
 func (all Markers) With(m Marker) Markers {
 	next := append(all.Without(m.Migration), m)
-	slices.SortFunc(next, func(a, b Marker) int { return strings.Compare(a.Migration, b.Migration) })
+	slices.SortFunc(next,
+		func(a, b Marker) int { return strings.Compare(a.Migration, b.Migration) })
 	return next
 }
 
@@ -149,4 +150,14 @@ func (c Change) writeMarkers(tx *kv.Tx) {
 			tx.Set(c.Marker(m.Migration, c.Next.ID), nil, c.options(ClaimsOutlive)...)
 		}
 	}
+}
+
+// SetMarkers gives a stored record other markers, and changes nothing else. A full store takes
+// that unless there are more.
+func (l Layout) SetMarkers(tx *kv.Tx, old *Record, markers Markers) {
+	next := *old
+	next.Markers = markers
+	c := Change{Layout: l, Old: old, Next: &next, Reserved: len(markers) <= len(old.Markers)}
+	c.writeMarkers(tx)
+	tx.Set(l.Record(old.ID), l.Encode(&next), c.options(0)...)
 }

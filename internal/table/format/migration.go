@@ -19,7 +19,7 @@ import (
 var ErrMigrationsFormat = errors.New(
 	"the table's list of migrations is in no format that this release knows")
 
-// AllMigrations returns the prefix of the three keys below. It sorts before the records,
+// AllMigrations returns the prefix of the four keys below. It sorts before the records,
 // so an import meets it first.
 func (l Layout) AllMigrations() []byte { return []byte(l.Prefix + "g/") }
 
@@ -30,6 +30,10 @@ func (l Layout) BegunMigrations() []byte { return []byte(l.Prefix + "g/begun") }
 // transaction which asks whether a migration is done does not conflict with each batch.
 func (l Layout) DoneMigrations() []byte { return []byte(l.Prefix + "g/done") }
 
+// TrackedMigrations returns the key of Migrations.Tracked. It is apart from the other two, because
+// v0.9 rewrites those without the fields that it does not know.
+func (l Layout) TrackedMigrations() []byte { return []byte(l.Prefix + "g/tracked") }
+
 // MigrationsDue exists for a while after kvctl has written the last record of an import or a
 // rewind. It has the running programs take up the migrations that are no longer done. They must not
 // do so unasked: while records are still arriving, a migration would miss the later ones.
@@ -37,20 +41,24 @@ func (l Layout) MigrationsDue() []byte { return []byte(l.Prefix + "g/due") }
 
 // Migrations says which migrations have changed the records of a table.
 type Migrations struct {
-	Begun []Migration // an entry in Done overrides one here
-	Done  []Migration // without positions, hosts and errors
+	// Begun has the migrations whose pass is under way, and the progress of each catch-up. An entry
+	// in Done overrides any other entry here.
+	Begun []Migration
+	// Done has those whose pass has ended, without positions, hosts and errors.
+	Done    []Migration
+	Tracked Tracked
 }
 
 // Migration says how far a migration has got.
 type Migration struct {
 	Name string `json:"name"`
-	// Outdated says that the records may need the migration again. The entry stays in its list.
+	// Outdated makes v0.9 distrust the migration. Use Migrations.IsOutdated to read it.
 	Outdated bool `json:"outdated,omitempty"`
-	// OutdatedBy is the Program.Executable whose write has caused that.
+	// OutdatedBy is the Program.Executable of v0.9 whose write has caused that, or byMarkers.
 	OutdatedBy string `json:"outdatedBy,omitempty"`
 
-	// After and Last are IDs as they are stored. The migration has passed the records up to After,
-	// and ends with Last.
+	// After and Last are IDs as they are stored. The pass has met the records up to After, and ends
+	// with Last.
 	After []byte `json:"after,omitempty"`
 	Last  []byte `json:"last,omitempty"`
 
@@ -63,6 +71,17 @@ type Migration struct {
 	At     time.Time `json:"at,omitzero"`
 	Error  string    `json:"error,omitempty"`
 	Record []byte    `json:"record,omitempty"` // the key of the one that has caused Error, if any
+
+	// CatchUp says that the entry is about the work that follows the pass.
+	CatchUp bool `json:"catchUp,omitempty"`
+	// Cursor is the last stored ID that the present round of the catch-up has met. In an outdated
+	// migration, it is the last one that has got its marker.
+	Cursor []byte `json:"cursor,omitempty"`
+	// Skipped counts the changed records that the present round has left for a decision.
+	Skipped int64 `json:"skipped,omitempty"`
+	// Undecided is the Skipped of the last whole round, and Example is the key of such a record.
+	Undecided int64  `json:"undecided,omitempty"`
+	Example   []byte `json:"example,omitempty"`
 }
 
 // Left estimates how long the migration still takes. It is negative if that is not known.
@@ -79,11 +98,14 @@ func (m Migration) HasRangeOf(other Migration) bool {
 	return bytes.Equal(m.After, other.After) && bytes.Equal(m.Last, other.Last)
 }
 
+// IsAhead reports whether the pass has yet to meet a stored ID.
+func (m Migration) IsAhead(id string) bool { return id > string(m.After) && id <= string(m.Last) }
+
 func indexOfMigration(list []Migration, name string) int {
 	return slices.IndexFunc(list, func(m Migration) bool { return m.Name == name })
 }
 
-// IsExpires reports whether a migration is the one that applies an Options.ExpiresVersion.
+// IsExpires reports whether a name is that of the pass which applies an Options.ExpiresVersion.
 func IsExpires(name string) bool {
 	version, found := strings.CutPrefix(name, ExpiresMigration)
 	return found && version != "" && strings.Trim(version, "0123456789") == ""
@@ -94,39 +116,51 @@ type Stage int
 
 // The stages. In a line of migrations, those with a lower one go first.
 const (
-	StageOutdated Stage = iota // it never runs again
-	StageBegun
+	StageBegun Stage = iota // its pass or its catch-up has work left
 	StageNew
 	StageDone
+	StageAbandoned // it was forgotten before its pass had ended, and never runs again
 )
 
-// StageOf returns the stage of a migration. The one for expiries does no harm twice, so it is new
-// again when it is outdated.
+// StageOf returns the stage of a migration. It goes by Tracking.Marked, which may outlast the last
+// marker for a moment.
 func (all Migrations) StageOf(name string) Stage {
-	m := all.Named(name)
+	tracking := all.Tracked.Of(name)
+	hasWorkLeft := tracking.Marked || all.IsOutdated(name)
 	switch {
-	case m.Outdated && IsExpires(name):
-		return StageNew
-	case m.Outdated:
-		return StageOutdated
-	case indexOfMigration(all.Done, name) >= 0:
+	case all.HasPassed(name) && (tracking.isFinal() || !hasWorkLeft):
 		return StageDone
-	case indexOfMigration(all.Begun, name) >= 0:
+	case tracking.Forgotten:
+		return StageAbandoned
+	case all.HasBegun(name):
 		return StageBegun
 	}
 	return StageNew
 }
 
-// IsDone reports whether a migration is done, and not outdated.
+// IsDone reports whether a migration has nothing left to do.
 func (all Migrations) IsDone(name string) bool { return all.StageOf(name) == StageDone }
 
-// HasBegun reports whether a migration has begun, and is neither done nor outdated.
-func (all Migrations) HasBegun(name string) bool { return all.StageOf(name) == StageBegun }
+// HasPassed reports whether the pass of a migration has ended. Records may have markers.
+func (all Migrations) HasPassed(name string) bool { return indexOfMigration(all.Done, name) >= 0 }
 
-// IsOutdated reports whether a release from before a migration has written since that began.
-func (all Migrations) IsOutdated(name string) bool { return all.StageOf(name) == StageOutdated }
+// HasBegun reports whether the pass of a migration has begun. It may have ended too.
+func (all Migrations) HasBegun(name string) bool {
+	return all.HasPassed(name) || indexOfMigration(all.Begun, name) >= 0
+}
 
-// Named returns what is stored about a migration. Of one that has not begun, that is only the name.
+// Names returns the migrations that have begun, except the passes for expiries.
+func (all Migrations) Names() (names []string) {
+	for _, m := range slices.Concat(all.Done, all.Begun) {
+		if !IsExpires(m.Name) && !slices.Contains(names, m.Name) {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+// Named returns what is stored about the pass of a migration. Of one that has not begun, that is
+// only the name.
 func (all Migrations) Named(name string) Migration {
 	for _, list := range [][]Migration{all.Done, all.Begun} {
 		if i := indexOfMigration(list, name); i >= 0 {
@@ -136,16 +170,24 @@ func (all Migrations) Named(name string) Migration {
 	return Migration{Name: name}
 }
 
-// First returns the migration whose turn it is, or "" if all are done. It takes those of a Program,
-// in their order. The one for expiries is last even if it has begun, because the others may fill in
-// what Options.Expires reads.
+// Progress returns the entry that the next batch of a migration goes on from: that of its pass, or
+// that of its catch-up.
+func (all Migrations) Progress(name string) Migration {
+	if !all.HasPassed(name) || all.IsDone(name) {
+		return all.Named(name)
+	}
+	if i := indexOfMigration(all.Begun, name); i >= 0 && all.Begun[i].CatchUp {
+		return all.Begun[i]
+	}
+	return Migration{Name: name, CatchUp: true}
+}
+
+// First returns the migration whose turn it is, or "" if none has work left. It takes those of a
+// Program, in their order.
 func (all Migrations) First(names []string) string {
 	first, lowest := "", StageDone
 	for _, name := range names {
-		if IsExpires(name) && first != "" {
-			continue
-		}
-		if stage := all.StageOf(name); stage < lowest {
+		if stage := all.StageOf(name); stage < lowest && !IsExpires(name) {
 			first, lowest = name, stage
 		}
 	}
@@ -153,36 +195,37 @@ func (all Migrations) First(names []string) string {
 }
 
 // Decode takes in an entry of the table. It ignores other keys than those of migrations.
-func (all *Migrations) Decode(l Layout, key, value []byte) error {
-	var list *[]Migration
+func (all *Migrations) Decode(l Layout, key, value []byte) (err error) {
 	switch {
 	case bytes.Equal(key, l.BegunMigrations()):
-		list = &all.Begun
+		all.Begun, err = decodeMigrationList(value)
 	case bytes.Equal(key, l.DoneMigrations()):
-		list = &all.Done
-	default:
-		return nil
+		all.Done, err = decodeMigrationList(value)
+	case bytes.Equal(key, l.TrackedMigrations()):
+		all.Tracked, err = DecodeTracked(value)
 	}
-	var decoded []Migration
-	if err := json.Unmarshal(value, &decoded); err != nil {
-		return ErrMigrationsFormat
+	return err
+}
+
+func decodeMigrationList(value []byte) (list []Migration, _ error) {
+	if err := json.Unmarshal(value, &list); err != nil {
+		return nil, ErrMigrationsFormat
 	}
-	if slices.ContainsFunc(decoded, func(m Migration) bool { return !IsName(m.Name) }) {
-		return ErrMigrationsFormat
+	if slices.ContainsFunc(list, func(m Migration) bool { return !IsName(m.Name) }) {
+		return nil, ErrMigrationsFormat
 	}
-	*list = decoded
-	return nil
+	return list, nil
 }
 
 // EncodeMigrations returns the value for one of the lists of Migrations.
-func EncodeMigrations(list []Migration) []byte {
+func EncodeMigrations[Entry Migration | Tracking](list []Entry) []byte {
 	value, _ := json.Marshal(list) // it has only numbers, texts and times of the cluster
 	return value
 }
 
 // MigrationKeys returns the keys whose entries DecodeMigrations takes.
 func (l Layout) MigrationKeys() [][]byte {
-	return [][]byte{l.BegunMigrations(), l.DoneMigrations()}
+	return [][]byte{l.BegunMigrations(), l.DoneMigrations(), l.TrackedMigrations()}
 }
 
 // DecodeMigrations decodes the entries of MigrationKeys.
@@ -216,68 +259,4 @@ func (l Layout) ReadMigrationsAndRoster(r kv.Reader) (Migrations, Roster, error)
 	}
 	all, err := l.DecodeMigrations(items[1:])
 	return all, DecodeRoster(items[0].Value), err
-}
-
-// WriteProgress stores how far a migration has got. Like the methods below, it takes the lists as
-// tx reads them, and keeps them up to date.
-func (l Layout) WriteProgress(tx *kv.Tx, all *Migrations, m Migration) {
-	next := all.without(m.Name)
-	next.Begun = append(next.Begun, m)
-	l.writeMigrations(tx, all, next)
-}
-
-// WriteDone notes a migration as done.
-func (l Layout) WriteDone(tx *kv.Tx, all *Migrations, name string, records int64) {
-	next := all.without(name)
-	next.Done = append(next.Done, Migration{Name: name, Records: records, At: tx.Now().UTC()})
-	l.writeMigrations(tx, all, next)
-}
-
-// WriteOutdated notes that an executable has outdated a migration which has begun, or is done.
-func (l Layout) WriteOutdated(tx *kv.Tx, all *Migrations, name, executable string) {
-	m := Migration{Name: name, Outdated: true, OutdatedBy: executable, At: tx.Now().UTC()}
-	had := all.Named(name)
-	m.After, m.Last, m.Records = had.After, had.Last, had.Records
-	next := all.without(name)
-	if all.IsDone(name) {
-		next.Done = append(next.Done, m)
-	} else {
-		next.Begun = append(next.Begun, m)
-	}
-	l.writeMigrations(tx, all, next)
-}
-
-// Forget removes what is stored about a migration, so that it runs again.
-func (l Layout) Forget(tx *kv.Tx, all *Migrations, name string) {
-	l.writeMigrations(tx, all, all.without(name))
-}
-
-// without returns the lists without a migration. From Begun it also leaves out those that kvctl has
-// noted as done while they were under way.
-func (all Migrations) without(name string) Migrations {
-	isNamed := func(m Migration) bool { return m.Name == name }
-	isOver := func(m Migration) bool {
-		return isNamed(m) || indexOfMigration(all.Done, m.Name) >= 0
-	}
-	return Migrations{
-		Begun: slices.DeleteFunc(slices.Clone(all.Begun), isOver),
-		Done:  slices.DeleteFunc(slices.Clone(all.Done), isNamed),
-	}
-}
-
-// writeMigrations writes only a list that has changed. The keys are reserved, because a full store
-// must still show an error, and run a migration that frees space.
-func (l Layout) writeMigrations(tx *kv.Tx, all *Migrations, next Migrations) {
-	write := func(key []byte, old, list []Migration) {
-		value := EncodeMigrations(list)
-		switch {
-		case len(list) > 0 && !bytes.Equal(value, EncodeMigrations(old)):
-			tx.Set(key, value, kv.Reserved())
-		case len(list) == 0 && len(old) > 0:
-			tx.Delete(key)
-		}
-	}
-	write(l.BegunMigrations(), all.Begun, next.Begun)
-	write(l.DoneMigrations(), all.Done, next.Done)
-	*all = next
 }

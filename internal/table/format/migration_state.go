@@ -2,12 +2,14 @@ package format
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/survey"
 )
@@ -17,12 +19,11 @@ import (
 
 // The states of a migration.
 const (
-	MigrationWaiting  = "waiting"
-	MigrationRunning  = "running"
-	MigrationFailing  = "failing"
-	MigrationStalled  = "stalled"  // it may run, but no batch has ended for stalledAfter
-	MigrationOutdated = "outdated" // see Migrations.IsOutdated
-	MigrationDone     = "done"
+	MigrationWaiting = "waiting"
+	MigrationRunning = "running"
+	MigrationFailing = "failing"
+	MigrationStalled = "stalled" // it may run, but no batch has ended for stalledAfter
+	MigrationDone    = "done"
 )
 
 // What a migration can wait for.
@@ -30,8 +31,30 @@ const (
 	WaitsForProgram     = "program"     // the end of one that does not know it
 	WaitsForMigration   = "migration"   // one that is before it in the line
 	WaitsForDeclaration = "declaration" // it has begun, and the running programs only allow it
+	WaitsForDecision    = "decision"    // kvctl migration repeat, or accept
 	WaitsForLevel       = "level"       // the feature level that has markers and ranks
 )
+
+// UnnamedAdvice is for a running program that does not name a migration which has begun.
+const UnnamedAdvice = "If this is a rollback, do nothing. If you have removed the migration for " +
+	"good, put its name into Options.Allows, or run `kvctl migration forget`."
+
+// DecisionAdvice is for a migration whose function would change migrated records again.
+func DecisionAdvice(table, name string) string {
+	return fmt.Sprintf("Waiting is safe, and neither answer can be undone. If its function does "+
+		"no harm twice, as a copy does, run `kvctl migration repeat %[1]s %[2]s`. If each record "+
+		"must get it only once, as with a bonus, run `kvctl migration accept %[1]s %[2]s`.",
+		table, name)
+}
+
+// NeedsLevel reports whether the next step of a migration relies on markers. A pass that an earlier
+// release has begun goes on without them.
+func (all Migrations) NeedsLevel(name string) bool {
+	return !all.HasBegun(name) || all.IsOutdated(name)
+}
+
+// SilenceLimit is after how long a silence a program beside others counts as ended.
+const SilenceLimit = time.Minute
 
 const stalledAfter = 2 * time.Minute
 
@@ -51,8 +74,8 @@ type Site struct {
 // SiteOf returns the Site of a node.
 func SiteOf(n *kv.Node) Site { return Site{n, n.Status().ID} }
 
-// isAlone reports whether no other process can reach the store.
-func (s Site) isAlone() bool {
+// IsAlone reports whether no other process can reach the store.
+func (s Site) IsAlone() bool {
 	info, listed := hook.NodeOf(s.node).View().Nodes[cluster.NodeID(s.ID)]
 	return listed && (info.Addr == "" || info.Addr == survey.LoneAddr)
 }
@@ -60,7 +83,7 @@ func (s Site) isAlone() bool {
 // Running returns the programs of a roster that may be running. A lone host need not wait until
 // others have fallen silent, such as those of the cluster whose backup it has restored.
 func (s Site) Running(r Roster) []Program {
-	if !s.isAlone() {
+	if !s.IsAlone() {
 		return r.Programs
 	}
 	return slices.DeleteFunc(slices.Clone(r.Programs),
@@ -84,12 +107,15 @@ func (s Site) Obstacle(r Roster, name string) (w Wait) {
 type MigrationState struct {
 	Migration
 	Table, State string
-	// Wait is also set for an outdated migration, while a program runs that does not know it.
-	Wait Wait
+	Wait         Wait
+	// UnnamedOn has the hosts whose programs mark their writes, because they do not name it.
+	UnnamedOn []string
+	// OnlyAccept says that it waits for a decision, and that its function must not run again.
+	OnlyAccept bool
 }
 
 // States returns the migrations of a table that a running program declares, or that are under way.
-// One that is outdated counts while a program runs that names it, or that has outdated it.
+// One that is done also counts while a program runs that does not name it.
 func (s Site) States(ctx context.Context, l Layout) ([]MigrationState, error) {
 	all, roster, err := l.ReadMigrationsAndRoster(s.node.Reader(ctx))
 	if err != nil {
@@ -103,9 +129,11 @@ func (s Site) States(ctx context.Context, l Layout) ([]MigrationState, error) {
 	}
 	running := s.Running(roster)
 	for _, p := range running {
-		declared := slices.DeleteFunc(slices.Clone(p.Migrations), IsExpires)
-		first := all.First(declared)
-		for _, name := range declared {
+		first := all.First(p.Migrations)
+		for _, name := range p.Migrations {
+			if IsExpires(name) || all.StageOf(name) == StageAbandoned {
+				continue
+			}
 			behind := l.Name() + "/" + first
 			if name == first {
 				behind = roster.Behind
@@ -113,16 +141,12 @@ func (s Site) States(ctx context.Context, l Layout) ([]MigrationState, error) {
 			add(name, WaitBehind(behind))
 		}
 	}
-	for _, m := range slices.Concat(all.Done, all.Begun) {
-		isConcerned := func(p Program) bool {
-			return p.Knows(m.Name) || p.Executable == m.OutdatedBy
-		}
-		switch {
-		case IsExpires(m.Name): // it is of no use without a program that has this version
-		case all.HasBegun(m.Name):
-			add(m.Name, Wait{For: WaitsForDeclaration})
-		case all.IsOutdated(m.Name) && slices.ContainsFunc(running, isConcerned):
-			add(m.Name, Wait{})
+	for _, name := range all.Names() {
+		isHeeded := all.Tracked.Heeds(name)
+		// An outdated migration that no start has declared since v0.9 was given up.
+		hasWorkLeft := all.StageOf(name) == StageBegun && (isHeeded || !all.IsOutdated(name))
+		if hasWorkLeft || all.NeedsAccept(name) || s.unnamedOn(all, roster, name) != nil {
+			add(name, Wait{For: WaitsForDeclaration})
 		}
 	}
 	expiry, err := s.expiryStates(s.node.Reader(ctx), l, all)
@@ -141,34 +165,46 @@ func WaitBehind(migration string) Wait {
 func (s Site) stateOf(
 	l Layout, all Migrations, r Roster, name string, otherwise Wait,
 ) MigrationState {
-	m := MigrationState{Migration: all.Named(name), Table: l.Name()}
+	m := MigrationState{Migration: all.Progress(name), Table: l.Name()}
+	m.UnnamedOn = s.unnamedOn(all, r, name)
+	m.OnlyAccept = all.NeedsAccept(name)
 	stage := all.StageOf(name)
-	switch stage {
-	case StageDone:
+	if stage == StageDone && !m.OnlyAccept {
 		m.State = MigrationDone
 		return m
-	case StageOutdated:
-		m.State = MigrationOutdated
-		m.Wait = s.Obstacle(r, name)
-		return m
-	case StageNew:
-		m.Migration = Migration{Name: name}
 	}
-	m.Wait = s.Obstacle(r, name)
-	if m.Wait.For == "" {
+	obstacle := s.Obstacle(r, name)
+	switch {
+	case m.OnlyAccept:
+		m.Wait.For = WaitsForDecision
+	case obstacle.For != "":
+		m.Wait = obstacle
+	case otherwise.For != "":
 		m.Wait = otherwise
+	case all.NeedsLevel(name) && !hook.Has(s.node, feature.DirtyMarkers):
+		m.Wait.For = WaitsForLevel
+	case m.Undecided > 0 && m.Error == "":
+		m.Wait.For = WaitsForDecision
 	}
 	switch {
 	case m.Wait.For != "":
 		m.State = MigrationWaiting
 	case m.Error != "":
 		m.State = MigrationFailing
-	case stage == StageBegun && s.node.Now().Sub(m.At) > stalledAfter:
+	case !m.At.IsZero() && s.node.Now().Sub(m.At) > stalledAfter:
 		m.State = MigrationStalled
 	default:
 		m.State = MigrationRunning
 	}
 	return m
+}
+
+// unnamedOn returns the hosts whose writes get markers for a migration.
+func (s Site) unnamedOn(all Migrations, r Roster, name string) []string {
+	if !all.Tracked.Heeds(name) || all.Tracked.Of(name).Fenced {
+		return nil
+	}
+	return s.Obstacle(r, name).Hosts
 }
 
 // MigrationFigures is a MigrationState for package kvprom. That module must build with releases

@@ -52,6 +52,8 @@ type Program struct {
 	// allows, sorted.
 	Migrations []string `json:"migrations,omitempty"`
 	Allows     []string `json:"allows,omitempty"`
+	// Requires has those of Allows that it requires, from feature level 12 on.
+	Requires []string `json:"requires,omitempty"`
 	// Nodes has the IDs of those that run it. An empty one stands for any number of others.
 	Nodes []string `json:"nodes"`
 	// Seen is renewed only while there are several programs.
@@ -68,7 +70,7 @@ const (
 func (p Program) Is(other Program) bool {
 	return p.Build().Is(other.Build()) && slices.Equal(p.Restricts, other.Restricts) &&
 		p.Expires == other.Expires && slices.Equal(p.Migrations, other.Migrations) &&
-		slices.Equal(p.Allows, other.Allows)
+		slices.Equal(p.Allows, other.Allows) && slices.Equal(p.Requires, other.Requires)
 }
 
 // ExpiresMigration and a number name the migration that applies an Options.ExpiresVersion.
@@ -76,9 +78,6 @@ const ExpiresMigration = "Expires."
 
 // Knows reports whether a migration may run beside the program.
 func (p Program) Knows(migration string) bool {
-	if p.Expires == OnlyReads && IsExpires(migration) {
-		return true
-	}
 	return slices.Contains(p.Migrations, migration) || slices.Contains(p.Allows, migration)
 }
 

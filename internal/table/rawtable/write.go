@@ -47,7 +47,7 @@ func Open(tx *kv.Tx, key []byte) (*Place, error) {
 // can go on without that record.
 func Refused(err error) bool {
 	_, taken := errors.AsType[*format.TakenError](err)
-	return taken || errors.Is(err, format.ErrFormat) ||
+	return taken || errors.Is(err, format.ErrFormat) || errors.Is(err, errFenced) ||
 		errors.Is(err, format.ErrLayout) || errors.Is(err, format.ErrExpires)
 }
 
@@ -57,6 +57,14 @@ func (p *Place) Indexes() map[int]string { return namesIn(p.schema) }
 // Put writes a record whose indexes have these names. It trusts the record's keys in the indexes of
 // the same name, and marks the record for all others. It returns what it has written.
 func (p *Place) Put(r format.Record, names map[int]string) (*format.Record, error) {
+	markers, err := p.admitMarkers(r.Markers)
+	if err != nil {
+		return nil, err
+	}
+	r.Markers = nil
+	if storesMarkers(p.tx) {
+		r.Markers = markers
+	}
 	given := r.Indexed
 	r.Indexed = nil
 	for _, x := range p.schema.Indexes {
@@ -83,7 +91,10 @@ func (p *Place) Put(r format.Record, names map[int]string) (*format.Record, erro
 	}
 	change := format.Change{Layout: p.table, Schema: p.schema, Old: p.Old, Next: &r,
 		Anew: true}
-	return &r, change.Write(p.tx)
+	if err := change.Write(p.tx); err != nil {
+		return &r, err
+	}
+	return &r, p.flagMigrations(markers)
 }
 
 // RankImported gives an imported record that has no rank that of the first Options.Expires. So each

@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"reflect"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/jsonvalue"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/table"
 	"github.com/hessonite/kv/internal/table/format"
@@ -262,7 +260,7 @@ func (l *loader) putOver(tx *kv.Tx, s format.Schema, it kv.Item, d table.Draft) 
 		return 0, err
 	}
 	if old != nil && !l.replace {
-		if l.equals(old, d) {
+		if l.HasValue(old, d) {
 			return rowEqual, nil
 		}
 		return rowDiffers, nil
@@ -280,21 +278,4 @@ func (l *loader) putOver(tx *kv.Tx, s format.Schema, it kv.Item, d table.Draft) 
 		return 0, err
 	}
 	return rowWritten, l.Write(tx, s, old, &next)
-}
-
-// equals reports whether this program reads the value of a row from a record.
-func (l *loader) equals(old *format.Record, d table.Draft) bool {
-	if old.Version == l.Options.Version && bytes.Equal(old.Data, d.Data) {
-		return true
-	}
-	v, err := l.Decode(old)
-	if err != nil {
-		return false
-	}
-	if l.Options.Codec == nil {
-		data, _ := jsonvalue.Text(v)
-		return bytes.Equal(data, d.Data)
-	}
-	want, err := l.DecodeData(d.Data) // a codec need not give a value the same bytes each time
-	return err == nil && reflect.DeepEqual(v, want)
 }

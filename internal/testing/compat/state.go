@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -149,7 +150,7 @@ func (s *State) Imported() {
 }
 
 // migrationList matches the keys of a table's migrations. An import writes an empty list too.
-var migrationList = regexp.MustCompile(`^kvtable/[^/]+/g/(begun|done)$`)
+var migrationList = regexp.MustCompile(`^kvtable/[^/]+/g/(begun|done|tracked)$`)
 
 // Archived makes the checks ignore the archive's own keys, which change after each cut.
 func (s *State) Archived() {
@@ -172,6 +173,9 @@ func (s *State) CheckScan(ctx context.Context, t testing.TB, n *kv.Node) {
 		must(t, err)
 		key := string(it.Key)
 		_, listed := s.entries[key]
+		if s.imported { // an import gives a rank to a record that expires
+			it.Value = bytes.Replace(it.Value, []byte(" $0 #1 $"), []byte(" $"), 1)
+		}
 		if want, ok := left[key]; ok && !strings.HasSuffix(fact(it), want) {
 			t.Errorf("the scan has %q as\n%s, not\n%s", key, fact(it), want)
 		} else if !ok && (listed || !s.isUnlisted(key)) {

@@ -52,12 +52,14 @@ func TestRollingDeploymentsAndRollbacksThatOnlyAdd(t *testing.T) {
 	}
 	hosts[0].do(request{Await: "rewrite"})
 	if a := hosts[0].start(first); !a.Done["rewrite"] {
-		t.Error("a rollback has outdated the migration before it has written")
+		t.Error("the migration is not done, although the rollback has not written")
 	}
 	roll(first)
 	if a := hosts[0].start(migration); a.Done["rewrite"] {
 		t.Error("the migration is still done after a rollback has written")
 	}
+	hosts[1].start(migration)
+	hosts[0].do(request{Await: "rewrite"})
 }
 
 func TestAWebServerAndAWorkerShareATable(t *testing.T) {

@@ -34,6 +34,9 @@ func Write(ctx context.Context, n *kv.Node, request admin.Write) (admin.Outcome,
 		err = w.steerAll(ctx)
 	case w.Action == admin.DropIndex && one:
 		err = w.dropIndex(ctx, w.List[0])
+	case w.Action == admin.Migrate && w.Migration != nil:
+		command := rawtable.MigrationCommand{MigrationCommand: *w.Migration, Node: n}
+		w.outcome.Migration, err = command.Run(ctx)
 	case w.Action == admin.Revive:
 		err = w.inSteps(ctx, w.List, revive)
 	case w.Action == admin.RestoreTimer:

@@ -119,6 +119,9 @@ func faultsOfServices() map[string]func(*reportBuilder) {
 	migration := func(state string) func(b) {
 		m := format.MigrationState{Table: "users", State: state}
 		m.Name, m.Record, m.Error = "plan", []byte(UsersData), UsersData
+		if state == format.MigrationWaiting {
+			m.Wait.For, m.Undecided, m.Example = format.WaitsForDecision, 1, []byte(UsersData)
+		}
 		return func(b b) { b.tables = []tableChecks{{migrations: []format.MigrationState{m}}} }
 	}
 	return map[string]func(b){
@@ -135,7 +138,7 @@ func faultsOfServices() map[string]func(*reportBuilder) {
 		"table_unfit":        table(format.Outcome{Unfit: true}),
 		"migration_fails":    migration(format.MigrationFailing),
 		"migration_stalled":  migration(format.MigrationStalled),
-		"migration_outdated": migration(format.MigrationOutdated),
+		"migration_outdated": migration(format.MigrationWaiting),
 		"table_expiries":     table(format.Outcome{Expiries: 3}),
 		"texts_too_long": func(b b) {
 			users := format.Layout{Prefix: format.Root + "users/"}

@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,9 +21,6 @@ const (
 		"release that mends the migration."
 	mendCause = "It is tried again within a minute. Remove the cause, or deploy a release that " +
 		"mends the migration."
-	whyOutdated = "is outdated: a release from before it has written to the table since it began."
-	renameIt    = "Under a new name, its function gets all records again, also those that it has " +
-		"changed."
 )
 
 // checkMigrations only warns, so that it holds up no rolling restart, which may be the remedy.
@@ -45,12 +43,23 @@ func (c *reportBuilder) checkMigrations() {
 func (c *reportBuilder) checkMigration(m format.MigrationState) {
 	host := cluster.NodeID(m.Host)
 	switch {
-	case m.State == format.MigrationOutdated && m.Wait.For == "":
+	case m.OnlyAccept:
 		c.problem(report.VerdictWatch, "migration_outdated").
-			says("%s %s", titleOf(m), whyOutdated).
-			advises("The migrations of its program wait, and no program that requires it can "+
-				"start. Deploy a release that gives it a new name, also in Options.Requires and "+
-				"Options.Allows. %s", renameIt)
+			says("%s waits for a decision: a rollback's writes were not migrated.", titleOf(m)).
+			advises("A release has required it, so running it again could erase data. The table's "+
+				"later migrations wait. Correct the records that the rollback has written, if you "+
+				"know them, and then run:").
+			run("migration accept", cluster.NodeID(m.Table), cluster.NodeID(m.Name))
+	case m.Wait.For == format.WaitsForDecision:
+		example := ""
+		if c.showsData {
+			example = fmt.Sprintf(", such as %.300q", m.Example)
+		}
+		c.problem(report.VerdictWatch, "migration_outdated").
+			says("%s waits for a decision. A program that does not name it may have changed %s "+
+				"that it would change again%s.", titleOf(m),
+				words.Count(int(m.Undecided), "record"), example).
+			advises("%s", format.DecisionAdvice(m.Table, m.Name))
 	case m.State == format.MigrationFailing && !c.showsData:
 		where, remedy := "", mendCause
 		if m.Record != nil {
@@ -88,6 +97,9 @@ func (c *reportBuilder) listMigrations() {
 			entry := migrationEntry(m)
 			if c.showsData {
 				entry.Error, entry.Record = m.Error, string(m.Record)
+				if m.Wait.For == format.WaitsForDecision {
+					entry.Record = string(m.Example)
+				}
 			}
 			c.out.Migrations = append(c.out.Migrations, entry)
 			if text := c.migrationNotice(m); text != "" {
@@ -101,7 +113,8 @@ func (c *reportBuilder) listMigrations() {
 // noticeKind sets a migration apart that does not go on until somebody deploys. The pages show that
 // at their top. It is no problem, because it is so in the middle of each deployment and rollback.
 func noticeKind(m format.MigrationState) string {
-	if m.Wait.For == format.WaitsForProgram || m.Wait.For == format.WaitsForDeclaration {
+	held := []string{format.WaitsForProgram, format.WaitsForDeclaration, format.WaitsForLevel}
+	if slices.Contains(held, m.Wait.For) || m.UnnamedOn != nil {
 		return "migration_held"
 	}
 	return "migration"
@@ -114,6 +127,9 @@ func migrationEntry(m format.MigrationState) report.Migration {
 	case m.State == format.MigrationWaiting:
 		entry.WaitsFor, entry.Behind = m.Wait.For, m.Wait.Migration
 		entry.Hosts = append(entry.Hosts, m.Wait.Hosts...)
+		entry.Undecided = m.Undecided
+	case m.UnnamedOn != nil:
+		entry.Hosts = m.UnnamedOn
 	case m.Host != "":
 		entry.Hosts = []string{m.Host}
 	}
@@ -127,17 +143,19 @@ func migrationEntry(m format.MigrationState) report.Migration {
 func (c *reportBuilder) migrationNotice(m format.MigrationState) string {
 	switch m.State {
 	case format.MigrationWaiting:
+		if m.Wait.For == format.WaitsForDecision {
+			return ""
+		}
 		text := titleOf(m) + " " + c.waitOf(m)
 		if m.Records > 0 {
 			text += " " + passedBy(m)
 		}
 		return text
-	case format.MigrationOutdated:
-		if m.Wait.For != "" {
-			return fmt.Sprintf("%s %s If you still need it, give it a new name in the next "+
-				"deployment. %s", titleOf(m), whyOutdated, renameIt)
-		}
 	case format.MigrationRunning:
+		if m.CatchUp {
+			return titleOf(m) + " catches up with the writes of a program that does not name it. " +
+				passedBy(m)
+		}
 		if m.Host == "" {
 			return titleOf(m) + " begins as soon as a program that declares it has started."
 		}
@@ -147,6 +165,11 @@ func (c *reportBuilder) migrationNotice(m format.MigrationState) string {
 		}
 		return text
 	case format.MigrationDone:
+		if m.UnnamedOn != nil {
+			return fmt.Sprintf("%s is done, and a program that does not name it runs on %s. Its "+
+				"writes are marked for the migration. %s", titleOf(m), c.whereRuns(m.UnnamedOn),
+				format.UnnamedAdvice)
+		}
 		if m.Records > 0 && c.At.Sub(m.At) < doneShown {
 			return fmt.Sprintf("%s is done. It has passed %s, and ended %s ago.", titleOf(m),
 				words.Count(int(m.Records), "record"), words.Age(c.At, m.At))
@@ -162,15 +185,11 @@ func (c *reportBuilder) waitOf(m format.MigrationState) string {
 		return fmt.Sprintf("waits for the migration %s of the table %s.", name, table)
 	case format.WaitsForDeclaration:
 		return "waits for a program that declares it."
+	case format.WaitsForLevel:
+		return "waits for the feature level to rise. Once no host needs to go back to v0.9, run " +
+			"`kvctl level max`."
 	}
-	var hosts []cluster.NodeID
-	for _, host := range m.Wait.Hosts {
-		hosts = append(hosts, cluster.NodeID(host))
-	}
-	where := "a worker"
-	if hosts != nil {
-		where = c.list(hosts)
-	}
+	where := c.whereRuns(m.Wait.Hosts)
 	const counts = "A program counts as running for a minute after its end."
 	if format.IsExpires(m.Name) {
 		return fmt.Sprintf("waits while a program without Options.ExpiresVersion %s runs on %s. "+
@@ -178,8 +197,24 @@ func (c *reportBuilder) waitOf(m format.MigrationState) string {
 			"the service. %s",
 			strings.TrimPrefix(m.Name, format.ExpiresMigration), where, counts)
 	}
+	if m.UnnamedOn != nil {
+		return fmt.Sprintf("waits while a program that does not name it runs on %s. %s %s", where,
+			format.UnnamedAdvice, counts)
+	}
 	return fmt.Sprintf("waits while a program that does not know it runs on %s. Finish the "+
 		"deployment, or name the migration in that program's Options.Allows. %s", where, counts)
+}
+
+// whereRuns names the hosts of a program.
+func (c *reportBuilder) whereRuns(ids []string) string {
+	var hosts []cluster.NodeID
+	for _, host := range ids {
+		hosts = append(hosts, cluster.NodeID(host))
+	}
+	if hosts == nil {
+		return "a worker"
+	}
+	return c.list(hosts)
 }
 
 func titleOf(m format.MigrationState) string {

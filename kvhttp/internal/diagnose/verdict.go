@@ -108,7 +108,7 @@ var gists = map[string]string{
 	"queue_stalled":      "a queue is stalled",
 	"migration_fails":    "a migration fails",
 	"migration_stalled":  "a migration is stalled",
-	"migration_outdated": "a migration is outdated",
+	"migration_outdated": "a migration waits for a decision",
 }
 
 // gist names the hosts that are down, if they explain a problem.
