@@ -476,6 +476,33 @@ func TestARetentionFromASettingOnlyLengthens(t *testing.T) {
 	})
 }
 
+func TestALongerSettingReachesARecordThatTheSampleMisses(t *testing.T) {
+	testkit.Slow(t)
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		now, all := n.Now(), make([]visit, 3*deploy.KnownSample)
+		for i := range all {
+			all[i] = visit{ID: i, At: now}
+		}
+		rare := len(all) / 2
+		restart := func(setting time.Duration) *Table[visit] {
+			visits := visitsWith(0, func(v visit) time.Time {
+				if v.ID == rare {
+					return v.At.Add(setting)
+				}
+				return v.At.Add(aYear)
+			})
+			runAs(n, "the same")
+			must(t, visits.Prepare(t.Context(), n))
+			return visits
+		}
+		must(t, put(t, n, restart(9*aDay), all...))
+		time.Sleep(deploy.CheckAfter + checkedWithin) // the audit has run too
+		restart(30 * aDay)
+		time.Sleep(deploy.RestartCheckEvery)
+		expiresAt(t, n, rare, now.Add(30*aDay))
+	})
+}
+
 func TestAToolWithoutExpiresOnlyReadsAndDeletes(t *testing.T) {
 	testkit.Slow(t)
 	withRetention(t, func(r retention) {

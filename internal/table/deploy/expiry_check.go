@@ -3,6 +3,7 @@ package deploy
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -24,10 +25,31 @@ const (
 	// confirmInCheck is for how long Options.Expires must keep an answer before a check trusts it.
 	// That tells a function which rounds the clock to seconds.
 	confirmInCheck = 1200 * time.Millisecond
+	// RestartCheckEvery bounds how often the restarts of one build make it check a table. Some
+	// programs start every minute.
+	RestartCheckEvery = time.Hour
 )
 
 // errOutranked ends the lengthening when a program with a higher rank has started.
 var errOutranked = errors.New("kvtable: a program with a higher ExpiresVersion runs")
+
+// doubtAfterRestart has a build that has checked the table do so again. Its Options.Expires may read
+// a setting, which now gives a longer time to records that the start's sample has missed.
+func (s *startup) doubtAfterRestart(all *notes) {
+	i := slices.IndexFunc(all.checks.Builds, s.entry.Build().Is)
+	if i < 0 || s.Options.Expires == nil {
+		return
+	}
+	own := &all.checks.Builds[i]
+	last := own.Checked
+	if last.Ended.IsZero() || !last.IsClean() || own.Doubted.After(last.Began) { // one is to come
+		return
+	}
+	own.Doubted = last.Began.Add(RestartCheckEvery)
+	if own.Doubted.Before(all.now) {
+		own.Doubted = all.now
+	}
+}
 
 // noteHigherRanks belongs to each look. It notes whether a higher rank runs, and makes the build's
 // check due for the time when none has run for OutrankedFor. It reports whether that time is near
@@ -47,7 +69,7 @@ func (s *startup) noteHigherRanks(all *notes, own *build) (isFree bool) {
 	if all.now.Before(doubt) {
 		return false
 	}
-	if own.Doubted.Before(doubt) {
+	if own.Doubted.Before(doubt) || own.Doubted.After(all.now) {
 		own.Doubted = all.now
 	}
 	return true

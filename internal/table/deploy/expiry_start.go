@@ -167,10 +167,10 @@ func (s *startup) startExpiry(ctx, superseded context.Context) {
 	// Each look makes up for a failure.
 	s.logWork(ctx, "store the ranks", s.storeRanks(ctx))
 	if s.Rank() > 0 && !s.expiry.onlyReads {
-		// This takes the node's earlier declaration out of the roster, as the next look would.
+		// This also takes the node's earlier declaration out of the roster, as the next look would.
 		editing, cancel := steps.WithShareOfDeadline(ctx, beginWait)
 		defer cancel()
-		_ = editNotes(editing, s.n, s.Table, func(*kv.Tx, *notes) {})
+		_ = editNotes(editing, s.n, s.Table, func(_ *kv.Tx, all *notes) { s.doubtAfterRestart(all) })
 		s.startExpiryPass(superseded)
 	}
 }
