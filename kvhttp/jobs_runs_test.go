@@ -260,10 +260,10 @@ func TestThePageAndTheStatusTellOfAHeldSchedule(t *testing.T) {
 		q := queueScene{t, c.Node(0), kvqueue.New[int]("mails", kvqueue.Options{})}
 		s := &runScene{queueScene: q, visitor: visit(t, q.n), TB: t}
 		start := func(n *kv.Node, schedule string, value int) {
-			ctx, start := declared.Begin(t.Context(), n, "example.com/shop")
+			ctx, start := declared.Begin(t.Context(), n)
 			every := kvqueue.Schedule{Every: time.Duration(value) * time.Minute}
 			s.must(kvqueue.Periodic(s.q, schedule, every, value).Prepare(ctx, n))
-			start.Accept(ctx)
+			s.must(start.Accept(ctx))
 		}
 		warning := func() string {
 			report, err := kvhttp.Survey(t.Context(), s.n)
@@ -279,14 +279,14 @@ func TestThePageAndTheStatusTellOfAHeldSchedule(t *testing.T) {
 		start(c.Node(1), "sync", 1)
 		s.at(10)
 		start(s.n, "renamed", 1000)
-		s.at(70).handlerSaw("01:00-01:00").pagesSay("in 50 s; a later start lacks the schedule")
+		s.at(70).handlerSaw("01:00-01:00").pagesSay("in 50 s", "!held")
 		if got := warning(); got != "" {
 			t.Errorf("got %q while a process declares the schedule", got)
 		}
 
 		c.Kill(1)
 		s.at(190).handlerSaw("01:00-01:00").pagesSay("done 2 min 10 s ago",
-			"none: the schedule is held, because a start of example.com/shop lacked it 3 min 0 s ago")
+			"none: the schedule is held, because no running process declares it; the last was seen 2 min")
 		s.open("").sees("mails Held schedules")
 		got := warning()
 		if !strings.HasPrefix(got, `The schedule "sync" of the queue mails is held`) {
@@ -294,8 +294,8 @@ func TestThePageAndTheStatusTellOfAHeldSchedule(t *testing.T) {
 		}
 
 		start(s.n, "sync", 1)
-		s.at(250).handlerSaw("01:00-01:00", "04:00-04:00").pagesSay("done 10 s ago",
-			"has skipped its periods from 2000-01-01 00:02:00 UTC until 2000-01-01 00:03:10 UTC")
+		s.at(250).handlerSaw("01:00-01:00", "03:10-03:10", "04:00-04:00").pagesSay("done 10 s ago",
+			"has skipped its periods from 2000-01-01 00:03:00 UTC until 2000-01-01 00:03:10 UTC")
 	})
 }
 

@@ -118,6 +118,8 @@ func QueueDefinitions() []Definition {
 			"Jobs whose handler still runs after the queue's Timeout, or else an hour.", known},
 		{topic, "hessonite_queue_paused", Gauge, []string{"queue"},
 			"1 if the queue is paused, so that its consumers take no jobs.", known},
+		{topic, "hessonite_queue_held_schedules", Gauge, []string{"queue"},
+			"Schedules that a process has declared within a day, and that none declares now.", known},
 	}
 }
 
@@ -137,6 +139,7 @@ func (c *Collector) collectQueues(
 	failing := to[6]
 	overdue := to[7]
 	paused := to[8]
+	held := to[9]
 	for _, q := range queues {
 		s, err := q.Stats(ctx, n)
 		up(bit(err == nil), q.Name())
@@ -154,5 +157,6 @@ func (c *Collector) collectQueues(
 		failing(float64(s.Failing), q.Name())
 		overdue(float64(s.Overdue), q.Name())
 		paused(bit(s.Paused), q.Name())
+		held(float64(s.HeldSchedules), q.Name())
 	}
 }

@@ -111,3 +111,24 @@ func TestAScrapeBuildsNoKeyIndex(t *testing.T) {
 		}
 	})
 }
+
+func TestHeldSchedulesAreCounted(t *testing.T) {
+	withQueues(t, func(t *testing.T, n *kv.Node, mails Queue) {
+		q := kvqueue.New[int]("mails", kvqueue.Options{})
+		if err := q.Repeat(t.Context(), n, "p", kvqueue.Schedule{Cron: "@daily"}, 0); err != nil {
+			t.Fatal(err)
+		}
+		// The last process that declared the schedule has stopped an hour ago.
+		left := `{"program":"shop","until":"` + n.Now().Add(-time.Hour).Format(time.RFC3339) + `"}`
+		if err := n.Set(t.Context(), []byte("kvqueue/mails/h/p"), []byte(left)); err != nil {
+			t.Fatal(err)
+		}
+		if err := testutil.CollectAndCompare(NewQueues(n, mails), strings.NewReader(`
+# HELP hessonite_queue_held_schedules Schedules that a process has declared within a day, and that none declares now.
+# TYPE hessonite_queue_held_schedules gauge
+hessonite_queue_held_schedules{node="n1",queue="mails"} 1
+`), "hessonite_queue_held_schedules"); err != nil {
+			t.Error(err)
+		}
+	})
+}

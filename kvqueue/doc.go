@@ -43,7 +43,7 @@
 //   - when a job has failed three times, or 100 jobs are failing;
 //   - when a job is overdue, or a queue is paused or has no consumer;
 //   - for a day after a job has died, unless you retry or delete it;
-//   - for a day after a release has removed a schedule of [Periodic];
+//   - for a day after the last process has stopped that declares a schedule of [Periodic];
 //   - for an hour after a handler has panicked;
 //   - when a job has been due for a minute, although a worker is free and its lane has room.
 //

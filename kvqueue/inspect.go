@@ -39,6 +39,9 @@ type Stats struct {
 	Overdue int  // attempts that still run after Options.Timeout, or without one after an hour
 	Capped  bool // a count has stopped at 100,000
 	Paused  bool
+	// HeldSchedules counts the schedules of Periodic that a process has declared within a day, and
+	// that none declares now.
+	HeldSchedules int
 }
 
 // Stats reads the figures of the queue, which are not of one moment. It counts keys, up to 100,000

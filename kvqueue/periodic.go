@@ -15,13 +15,19 @@ import (
 // Periodic declares a cron job: it returns a component for kvhost.Start that stores a schedule, whose
 // runs are those of [Queue.Repeat]. The queue also needs a Worker, on any host.
 //
-// The schedule stops when a release removes or renames it: it is held once a later start of the same
-// program lacks it, and no running process declares it. A program is a main package. A start that
-// declares the schedule again resumes it at its next period, and logs the periods that are left out.
-// A hold of less than five minutes counts as a restart and costs no run, unless a new schedule of
-// the queue has taken the place of the held one. For a schedule that stays for good, use Repeat.
+// The schedule runs while a running process declares it. So it stops when a release removes or
+// renames it, and also while the only service that declares it is down. For a schedule that stays
+// for good, as when a tool stores it and exits, use Repeat.
 //
-// A full store does not keep the host from starting. The schedule is stored once there is room.
+// A start replaces the stored schedule and value. When the last process with those has gone, such
+// as a canary, a running process with another declaration puts its own back.
+//
+// A run that falls due while nobody declares the schedule is held. It runs when a start declares
+// the schedule again, and the later periods are left out. But it becomes a dead letter if the job
+// may have run under a new name meanwhile: see "Cron" in docs/jobs.md.
+//
+// A host stores its schedules once all its parts are prepared. A full store does not keep it from
+// starting: a new schedule is stored once there is room. Outside a host's start, Prepare is Repeat.
 func Periodic[T any](q *Queue[T], name string, s Schedule, v T) kv.Part {
 	return kv.PartFunc(func(ctx context.Context, n *kv.Node) error {
 		if q == nil {
@@ -35,16 +41,6 @@ func Periodic[T any](q *Queue[T], name string, s Schedule, v T) kv.Part {
 	})
 }
 
-// declaredSchedule is a schedule of Periodic on one node.
-type declaredSchedule struct {
-	*queue
-	node     *kv.Node
-	series   rawqueue.SeriesName
-	schedule rawqueue.Schedule
-	data     []byte
-	start    *periodic.Start // nil if no host prepares the part
-}
-
 func (q *queue) prepareSchedule(
 	ctx context.Context, n *kv.Node, name string, s Schedule, v any,
 ) error {
@@ -55,74 +51,85 @@ func (q *queue) prepareSchedule(
 	if err != nil {
 		return err
 	}
-	d := &declaredSchedule{queue: q, node: n, series: series, schedule: rawqueue.Schedule(s),
-		data: data}
-	d.start = periodic.Join(ctx, n, q.store.DeclarationKey(series), d.keepRunning)
-	err = d.declare(ctx)
-	if errors.Is(err, kv.ErrFull) { // the program must start, to delete something
-		d.warn("a schedule waits until the store has room")
-		n.Go(d.declareLater)
+	d := &declaredSchedule{queue: q, node: n, key: string(q.store.DeclarationKey(series))}
+	d.declarer = rawqueue.Declarer{Queue: q.store, Name: series, Schedule: rawqueue.Schedule(s),
+		Data: data, KeepDone: q.options.KeepDone}
+	if periodic.Join(ctx, n, d) {
 		return nil
 	}
-	return err
+	return n.Transact(ctx, func(tx *kv.Tx) error { return q.repeat(tx, name, s, v, nil) })
 }
 
-// declare stores the schedule.
-func (d *declaredSchedule) declare(ctx context.Context) error {
-	var missed rawqueue.Missed
+// declaredSchedule is a schedule of Periodic on one node. It implements periodic.Schedule.
+type declaredSchedule struct {
+	*queue
+	node     *kv.Node
+	key      string
+	declarer rawqueue.Declarer
+	// postponed is the argument of Store, while the store has no room for the schedule.
+	postponed map[string]bool
+}
+
+// Key returns the key of the schedule's declaration.
+func (d *declaredSchedule) Key() string { return d.key }
+
+// Store stores the schedule, or leaves that to Keep if the store is full.
+func (d *declaredSchedule) Store(ctx context.Context, declared map[string]bool) error {
+	err := d.declare(ctx, declared)
+	if errors.Is(err, kv.ErrFull) { // the program must start, to delete something
+		d.warn("a schedule waits until the store has room")
+		d.postponed = declared
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("the periodic job %q of queue %q: %w", d.declarer.Name.Text(), d.name, err)
+	}
+	return nil
+}
+
+func (d *declaredSchedule) declare(ctx context.Context, declared map[string]bool) error {
+	var resumed rawqueue.Resumed
 	err := d.node.Transact(ctx, func(tx *kv.Tx) (err error) {
-		keep := d.options.KeepDone
-		if d.start == nil { // nobody would know which schedules a later start lacks
-			return d.store.Repeat(tx, d.series, d.schedule, d.data, keep)
-		}
-		missed, err = d.store.Declare(tx, d.start, d.series, d.schedule, d.data, keep)
+		resumed, err = d.declarer.Declare(tx, declared)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	if !missed.First.IsZero() {
+	if resumed.NewName != "" {
+		d.warn("a held run is now a dead letter, because it may have run under another name; "+
+			"if so delete it, and otherwise retry it",
+			"period", resumed.Period.Format(time.RFC3339), "other", resumed.NewName.Text())
+	}
+	if missed := resumed.Missed; !missed.First.IsZero() {
 		d.warn("a held schedule is resumed, and skips the periods in between",
 			"first", missed.First.Format(time.RFC3339), "until", missed.Resumed.Format(time.RFC3339))
 	}
 	return nil
 }
 
-// declareLater calls declare until it succeeds, or the node closes.
-func (d *declaredSchedule) declareLater(ctx context.Context) {
-	for sleep(ctx, fullPause) {
-		if d.declare(ctx) == nil {
-			return
-		}
-	}
-}
-
 func (d *declaredSchedule) warn(message string, pairs ...any) {
-	hook.NodeOf(d.node).Logger().With("queue", d.name, "schedule", d.series.Text()).
+	hook.NodeOf(d.node).Logger().With("queue", d.name, "schedule", d.declarer.Name.Text()).
 		Warn(message, pairs...)
 }
 
-// keepRunning lets the schedule run until ctx ends, even if a later start drops it.
-func (d *declaredSchedule) keepRunning(ctx context.Context) {
-	// Only the first period that nobody has vouched for is made up for, so no two may pass unseen.
-	pause := periodic.CheckEvery
-	if d.schedule.Every > 0 {
-		pause = min(pause, max(d.schedule.Every, time.Second))
+// Keep lets the schedule run until ctx ends.
+func (d *declaredSchedule) Keep(ctx context.Context) {
+	for d.postponed != nil && sleep(ctx, fullPause) {
+		if d.declare(ctx, d.postponed) == nil {
+			d.postponed = nil
+		}
 	}
-	hasVouched := false
-	for sleep(ctx, pause) {
+	for sleep(ctx, d.declarer.Schedule.CheckEvery()) {
 		check, cancel := context.WithTimeout(ctx, periodic.CheckEvery)
-		isDropped, err := d.store.Vouch(check, d.node, d.series)
+		err := d.declarer.Check(check, d.node)
 		cancel()
-		hasVouched = hasVouched || isDropped
 		if err != nil && ctx.Err() == nil {
 			d.options.Logger.Info("the store has failed; trying again", "to", "check a schedule",
 				"error", err)
 		}
 	}
-	if hasVouched {
-		leave, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-		defer cancel()
-		_ = d.store.Leave(leave, d.node, d.series) // or else its promise runs out
-	}
+	leave, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	defer cancel()
+	_ = d.node.Transact(leave, d.declarer.Leave) // or else its voucher runs out
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/rawqueue/periodic"
 	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
@@ -115,6 +117,33 @@ func (b *billing) hasHeld(n *kv.Node, want ...string) {
 	}
 }
 
+// hasDead checks the dead letters, and returns their IDs.
+func (b *billing) hasDead(n *kv.Node, want ...string) (ids []string) {
+	b.Helper()
+	var dead []string
+	for j, err := range b.q.Dead(n.Reader(b.Context()), "") {
+		must(b, err)
+		dead = append(dead, j.Value)
+		ids = append(ids, j.ID)
+	}
+	if !slices.Equal(dead, want) {
+		b.Fatalf("got the dead letters %q, want %q", dead, want)
+	}
+	return ids
+}
+
+// addClient starts a client host with some parts, and leaves the other hosts theirs.
+func (b *billing) addClient(parts ...kv.Part) int {
+	host, others := b.hosts.Len(), b.parts
+	b.parts = func(i int) []kv.Part {
+		if i == host {
+			return parts
+		}
+		return others(i)
+	}
+	return b.hosts.AddWorker()
+}
+
 func (b *billing) hasLogged(want string) {
 	b.Helper()
 	b.mu.Lock()
@@ -125,12 +154,12 @@ func (b *billing) hasLogged(want string) {
 }
 
 // startProgram does on a node what a host does at the start of a program.
-func (b *billing) startProgram(n *kv.Node, program string, schedules ...string) {
-	ctx, start := periodic.Begin(b.Context(), n, program)
+func (b *billing) startProgram(n *kv.Node, schedules ...string) {
+	ctx, start := periodic.Begin(b.Context(), n)
 	for _, name := range schedules {
 		must(b, Periodic(b.q, name, minutely, name).Prepare(ctx, n))
 	}
-	start.Accept(ctx)
+	must(b, start.Accept(ctx))
 }
 
 func (b *billing) work(n *kv.Node) {
@@ -150,14 +179,57 @@ func TestARenamedScheduleRunsOnceAlsoThroughARollback(t *testing.T) {
 
 		b.release("invoices")
 		b.hosts.Restart(0)
-		b.hasLogged("schedule=invoices first=2000-01-01T00:02:00Z until=2000-01-01T00:03:3")
+		b.hasLogged("schedule=invoices period=2000-01-01T00:02:00Z other=billing")
+		b.hasLogged("schedule=invoices first=2000-01-01T00:03:00Z until=2000-01-01T00:03:3")
 		b.until(4.5)
 		b.hasRun("invoices 4")
-		b.hasHeld(b.hosts.Node(0), "billing")
+		n := b.hosts.Node(0)
+		b.hasHeld(n, "billing")
+
+		// A person decides that the period should run all the same.
+		id := b.hasDead(n, "invoices")[0]
+		transact(b.T, n, func(tx *kv.Tx) error { return b.q.Retry(tx, id) })
+		b.until(5.5)
+		b.hasRun("invoices 2", "invoices 5")
+		b.hasDead(n)
 	})
 }
 
-func TestAScheduleStopsWithTheLastPartOfItsProgram(t *testing.T) {
+// The canary has never run, so the old name is not newer than it.
+func TestANewNameDoesNotRepeatThePeriodAfterItsCanaryWasWithdrawn(t *testing.T) {
+	testkit.Slow(t)
+	withBilling(t, 1, func(b *billing) {
+		b.until(0.2)
+		b.hosts.Stop(b.addClient(b.partsWith("billing")...))
+		b.until(1.5)
+		b.release("billing")
+		b.hosts.Restart(0)
+		b.until(2.5)
+		b.hasRun("billing 2", "invoices 1")
+		b.hasDead(b.hosts.Node(0), "billing")
+	})
+}
+
+func TestANewNameWithAnEarlierTimeCountsAsHavingRun(t *testing.T) {
+	testkit.Slow(t)
+	withBilling(t, 1, func(b *billing) {
+		b.until(1.2)
+		earlier := Schedule{Every: time.Minute, Offset: 30 * time.Second}
+		b.parts = func(int) []kv.Part {
+			return append(b.partsWith(), Periodic(b.q, "billing", earlier, "billing"))
+		}
+		b.hosts.Restart(0)
+		b.until(2.2)
+		b.release("invoices")
+		b.hosts.Restart(0)
+		b.until(2.4)
+		b.hasRun("billing 1.5", "invoices 1")
+		b.hasDead(b.hosts.Node(0), "invoices")
+	})
+}
+
+// The release in between is also what a maintenance command of the same binary looks like.
+func TestAHeldRunRunsOnceWhenItsScheduleReturns(t *testing.T) {
 	testkit.Slow(t)
 	for name, hasConsumer := range map[string]bool{"a consumer": true, "no consumer": false} {
 		t.Run(name, func(t *testing.T) {
@@ -174,7 +246,7 @@ func TestAScheduleStopsWithTheLastPartOfItsProgram(t *testing.T) {
 				b.release("invoices")
 				b.hosts.Restart(0)
 				b.until(11.5)
-				b.hasRun("invoices 11")
+				b.hasRun("invoices 1", "invoices 11")
 			})
 		})
 	}
@@ -192,13 +264,16 @@ func TestAQueueThatIsRemovedWithItsWorkerHasNothingDue(t *testing.T) {
 			must(b, err)
 			trouble, err := b.q.store.Trouble(b.Context(), n)
 			must(b, err)
+			if want := min(int(time.Since(b.began).Minutes()), 1); s.HeldSchedules != want {
+				b.Errorf("got %d held schedules, want %d", s.HeldSchedules, want)
+			}
 			if s.Due != count || s.Scheduled != 0 || s.OldestDue.Round(time.Minute) != oldest ||
 				trouble.OldestDue.Round(time.Minute) != oldest {
 				b.Errorf("got %+v, and %v for the status; want %d due for %v", s, trouble.OldestDue,
 					count, oldest)
 			}
 		}
-		b.until(0.5)
+		b.until(0.4)
 		hasDue(0, 0)
 		b.until(10)
 		hasDue(0, 0)
@@ -215,19 +290,24 @@ func TestAQueueThatIsRemovedWithItsWorkerHasNothingDue(t *testing.T) {
 	})
 }
 
-func TestAPeriodFromBeforeTheRemovalStillRuns(t *testing.T) {
+func TestAHeldRunRunsIfItsNewNameHasNotRunYet(t *testing.T) {
 	testkit.Slow(t)
 	withBilling(t, 1, func(b *billing) {
 		b.hosts.Stop(0)
 		b.until(1.5)
 		b.release("billing")
 		b.hosts.Restart(0)
+		b.until(1.7)
+		b.hasRun()
+		b.release("invoices")
+		b.hosts.Restart(0)
 		b.until(2.5)
-		b.hasRun("billing 2", "invoices 1")
+		b.hasRun("invoices 1", "invoices 2")
+		b.hasDead(b.hosts.Node(0))
 	})
 }
 
-func TestADroppedScheduleRunsWhileAProcessDeclaresIt(t *testing.T) {
+func TestAScheduleRunsWhileAProcessDeclaresIt(t *testing.T) {
 	testkit.Slow(t)
 	for name, end := range map[string]func(*kvtest.Hosts, int){
 		"stop": (*kvtest.Hosts).Stop, "kill": (*kvtest.Hosts).Kill} {
@@ -303,17 +383,86 @@ func TestTheRestartOfTheRoleThatDeclaresAScheduleCostsNoRun(t *testing.T) {
 	})
 }
 
-func TestOnlyItsOwnProgramDropsASchedule(t *testing.T) {
+func TestARestartBesideTheScheduleOfAnotherRoleCostsNoRun(t *testing.T) {
+	testkit.Slow(t)
+	for name, other := range map[string]struct {
+		schedule Schedule
+		runs     []string
+	}{
+		"that does not run meanwhile": {Schedule{Cron: "@daily"}, nil},
+		"that runs meanwhile":         {minutely, []string{"cleanup 1", "cleanup 2"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withBilling(t, 1, func(b *billing) {
+				b.release()
+				b.hosts.Restart(0)
+				web := b.addClient(b.partsWith("invoices")...)
+				b.until(0.2)
+				b.addClient(Periodic(b.q, "cleanup", other.schedule, "cleanup"))
+				b.until(1.9)
+				b.hosts.Stop(web)
+				b.until(2.1)
+				b.hosts.Restart(web)
+				b.until(2.5)
+				b.hasRun(append(other.runs, "invoices 1", "invoices 2")...)
+				b.hasDead(b.hosts.Node(0))
+			})
+		})
+	}
+}
+
+func TestTheDeclarationOfAWithdrawnCanaryGoes(t *testing.T) {
+	testkit.Slow(t)
+	for name, end := range map[string]func(*kvtest.Hosts, int){
+		"stop": (*kvtest.Hosts).Stop, "kill": (*kvtest.Hosts).Kill} {
+		t.Run(name+" with another value", func(t *testing.T) {
+			withBilling(t, 1, func(b *billing) {
+				first := b.addClient(Periodic(b.q, "invoices", minutely, "canary"))
+				second := b.addClient(Periodic(b.q, "invoices", minutely, "canary"))
+				b.until(0.5)
+				end(b.hosts, second)
+				b.until(1.5)
+				b.hasRun("canary 1")
+				end(b.hosts, first)
+				b.until(3.5)
+				b.hasRun("invoices 2", "invoices 3")
+			})
+		})
+		t.Run(name+" with another schedule", func(t *testing.T) {
+			withBilling(t, 1, func(b *billing) {
+				end(b.hosts, b.addClient(Periodic(b.q, "invoices", Schedule{Cron: "@yearly"}, "invoices")))
+				b.until(6.9)
+				all, err := kv.Collect(b.q.Schedules(b.hosts.Node(0).Reader(b.Context())))
+				must(b, err)
+				if len(all) != 1 || all[0].Schedule != minutely || all[0].Held {
+					b.Fatalf("got the schedules %+v", all)
+				}
+			})
+		})
+	}
+}
+
+func TestTheStopOfOneOfSeveralProcessesDelaysNoRun(t *testing.T) {
 	testkit.Slow(t)
 	withBilling(t, 1, func(b *billing) {
-		web := b.hosts.AddWorker()
-		b.startProgram(b.hosts.Node(web), "web", "invoices", "report")
-		b.hosts.Stop(web) // it is scaled to zero
-		b.release()
-		b.hosts.Restart(0)
-		b.until(1.5)
-		b.hasRun("invoices 1", "report 1")
+		b.until(0.2)
+		first := b.hosts.AddWorker()
+		b.until(0.9)
+		b.hosts.AddWorker()
+		b.until(0.98)
+		b.hosts.Stop(first)
 		b.hasHeld(b.hosts.Node(0))
+		b.until(1.01)
+		b.hasRun("invoices 1")
+	})
+}
+
+func TestAStoppedScheduleIsNotTakenOver(t *testing.T) {
+	testkit.Slow(t)
+	withBilling(t, 1, func(b *billing) {
+		must(b, b.q.StopRepeating(b.Context(), b.hosts.Node(0), "invoices"))
+		b.until(7.5)
+		b.hasRun()
 	})
 }
 
@@ -334,12 +483,86 @@ func TestAFailedStartLeavesTheSchedulesOfTheReleaseBefore(t *testing.T) {
 	testkit.Slow(t)
 	withBilling(t, 1, func(b *billing) {
 		refused := kv.PartFunc(func(context.Context, *kv.Node) error { return errors.New("no") })
-		b.parts = func(int) []kv.Part { return append(b.partsWith("billing"), refused) }
+		b.parts = func(int) []kv.Part {
+			return append(b.partsWith("billing"), Periodic(b.q, "invoices", minutely, "wrong"), refused)
+		}
+		b.until(0.9)
 		b.hosts.Start(1)
 		b.until(1.5)
 		b.hasLogged("cannot be prepared")
 		b.hasRun("invoices 1")
-		b.hasHeld(b.hosts.Node(0), "billing")
+		b.hasHeld(b.hosts.Node(0))
+	})
+}
+
+func TestAChangedValueRunsInAFullStore(t *testing.T) {
+	testkit.Slow(t)
+	withBilling(t, 1, func(b *billing) {
+		b.hosts.FillDisk(0, 400<<20)
+		b.parts = func(int) []kv.Part {
+			return append(b.partsWith(), Periodic(b.q, "invoices", minutely, "changed"))
+		}
+		b.hosts.Restart(0)
+		b.until(1.5)
+		err := b.hosts.Node(0).Set(b.Context(), []byte("k"), []byte("v"))
+		if !errors.Is(err, kv.ErrFull) {
+			b.Fatalf("got %v from a store that should be full", err)
+		}
+		b.hasRun("changed 1")
+	})
+}
+
+// A process of v0.9 does not vouch for such a schedule.
+func TestAScheduleOfTheLastReleaseNeedsAVoucherOnlyFromItsLevelOn(t *testing.T) {
+	testkit.Slow(t)
+	kvtest.Bubble(t, func(t *testing.T) {
+		below := cluster.View{Version: 1, Level: uint32(feature.VouchedSchedules) - 1}
+		c := kvtest.NewGroup(t, 2, kvtest.WithCoordinator(cluster.WithView(below)))
+		b, n := newBilling(t), c.Node(0)
+		for _, name := range []string{"kept", "removed"} {
+			must(t, b.q.Repeat(t.Context(), n, name, minutely, name))
+			must(t, n.Set(t.Context(), []byte("kvqueue/bills/h/"+name), []byte(`{"program":"shop"}`)))
+		}
+		b.startProgram(c.Node(1), "kept", "removed", "new")
+		c.Kill(1)
+		b.startProgram(n, "kept")
+		b.work(n)
+		b.until(1.5)
+		b.hasRun("kept 1", "removed 1")
+		b.hasHeld(n, "new")
+
+		b.until(1.99)
+		_, err := n.Coordinator().Propose(t.Context(), cluster.SetLevel{Level: cluster.MaxLevel})
+		must(t, err)
+		b.until(2.05)
+		b.hasRun("kept 2")
+		b.hasHeld(n, "new", "removed")
+	})
+}
+
+// v0.9 has noted no runs in the declarations, only in the schedules.
+func TestARollbackOfARenamingOfTheLastReleaseRepeatsNoPeriod(t *testing.T) {
+	testkit.Slow(t)
+	kvtest.Bubble(t, func(t *testing.T) {
+		below := cluster.View{Version: 1, Level: uint32(feature.VouchedSchedules) - 1}
+		c := kvtest.NewGroup(t, 1, kvtest.WithCoordinator(cluster.WithView(below)))
+		b, n := newBilling(t), c.Node(0)
+		declare := func(name, declaration string) {
+			must(t, b.q.Repeat(t.Context(), n, name, minutely, name))
+			must(t, n.Set(t.Context(), []byte("kvqueue/bills/h/"+name), []byte(declaration)))
+		}
+		b.work(n)
+		declare("invoices", `{"program":"shop"}`)
+		b.until(1.5)
+		const now = `"2000-01-01T00:01:30Z"`
+		declare("billing", `{"program":"shop","since":`+now+`}`)
+		declare("invoices", `{"program":"shop","replaced":true,"dropped":`+now+`,"until":`+now+
+			`,"unanswered":`+now+`}`)
+		b.until(2.5)
+		b.startProgram(n, "invoices")
+		b.until(2.9)
+		b.hasRun("billing 2", "invoices 1")
+		b.hasDead(n, "invoices")
 	})
 }
 
@@ -359,16 +582,11 @@ func TestWhatAnIdleScheduleWrites(t *testing.T) {
 			}
 			return count
 		}
-		ctx, start := periodic.Begin(t.Context(), n, "shop")
+		ctx, start := periodic.Begin(t.Context(), n)
 		must(t, Periodic(q, "p", Schedule{Cron: "@daily"}, 0).Prepare(ctx, n))
-		start.Accept(ctx)
-		if count := writesInAnHour(); count != 0 {
-			t.Errorf("got %d writes for a declared schedule", count)
-		}
-		ctx, later := periodic.Begin(t.Context(), n, "shop")
-		later.Accept(ctx)
+		must(t, start.Accept(ctx))
 		if count := writesInAnHour(); count == 0 || count > 12 {
-			t.Errorf("got %d writes for a schedule that a process vouches for", count)
+			t.Errorf("got %d writes, want one sign of life in five minutes", count)
 		}
 	})
 }

@@ -147,14 +147,15 @@ type Repeating[T any] struct {
 	// Key and Lane are the name and the lane for StopRepeatingTx. Texts come back as string, and
 	// integers as int64 or uint64. Lane is nil for a periodic job without one.
 	Key, Lane any
-	// Held says that a release has removed the schedule: see Periodic. JobID may then be empty.
+	// Held says that no running process declares this schedule of Periodic. JobID may then be
+	// empty.
 	Held bool
 }
 
 // Schedules yields the periodic jobs of the queue. An error is the last thing that it yields.
 func (q *Queue[T]) Schedules(r kv.Reader) iter.Seq2[Repeating[T], error] {
 	return func(yield func(Repeating[T], error) bool) {
-		dropped, err := q.store.Dropped(r)
+		declared, err := q.store.Declarations(r)
 		if err != nil {
 			yield(Repeating[T]{}, err)
 			return
@@ -162,7 +163,7 @@ func (q *Queue[T]) Schedules(r kv.Reader) iter.Seq2[Repeating[T], error] {
 		for p, err := range q.store.AllSeries(r) {
 			out := Repeating[T]{Name: p.Name.Text(), Schedule: Schedule(p.Given()), JobID: p.Job,
 				Period: p.Period, Key: p.Name.Part(), Lane: p.Name.Lane().Part()}
-			out.Held = rawqueue.IsHeld(r, dropped[p.Name])
+			out.Held = rawqueue.IsHeld(r, declared[p.Name])
 			if json.Unmarshal(p.Value, &out.Value) != nil {
 				out.Value = *new(T)
 			}

@@ -37,7 +37,7 @@ type QueueReport struct {
 	OldestDueSeconds float64 `json:"oldest_due_seconds"`
 	Paused           bool    `json:"paused"`
 	Capped           bool    `json:"capped"`
-	// HeldSchedules counts those that a release has removed within a day.
+	// HeldSchedules counts those that a process has declared within a day, and none declares now.
 	HeldSchedules int `json:"held_schedules,omitempty"`
 	// LongestLanes are the few with the most due jobs, the longest first.
 	LongestLanes []LaneReport `json:"longest_lanes,omitempty"`

@@ -52,7 +52,9 @@
 // A schedule, called a series in the code, has one job at a time. The transaction that ends this
 // run puts the next. So a schedule needs no timer, and between its runs it is one waiting job.
 //
-// A schedule that its program no longer declares is held: see held.go, and package periodic.
+// A schedule of Periodic runs while a running process declares it: see package periodic.
+// declarer.go has the steps of such a process, held.go those of a consumer, and resume.go the end
+// of a hold.
 //
 // When only the zone changes, each stored period keeps its local time and gets a new instant. To
 // the west, that keeps those from running again which the clock now repeats. To the east, the

@@ -84,8 +84,8 @@ func FuzzEntry(f *testing.F) {
 		_, _, _ = ClaimOf(string(b)), laneOfID(string(b)).Text(), pastDue(string(b), time.Time{})
 		_, _ = SeriesName(b).Lane(), SeriesName(b).Text()
 		now := time.Unix(1e9, 0)
-		if d := periodic.Decode(b); !d.IsDropped() && (d.IsHeld(now) || !d.Allows(now, now)) {
-			t.Fatalf("%q holds a schedule that is not dropped", b)
+		if d := periodic.Decode(b); !d.NeedsVoucher() && (d.IsHeld(now) || !d.Allows(now, now)) {
+			t.Fatalf("%q holds a schedule that needs no voucher", b)
 		}
 		if p := decodeSeries("p", b, nil); p.isActive() && !p.after(now).After(now) {
 			t.Fatalf("%q has the wrong next period %v", b, p.after(now))

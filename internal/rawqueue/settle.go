@@ -95,8 +95,7 @@ func (q Queue) Settle(tx *kv.Tx, qkey string, o Outcome) (State, error) {
 	if o.Verdict == Fatal {
 		q.discard(tx, j)
 		j.Died, j.Since = now.UTC(), 0
-		tx.Set(q.Key(deadKey(j.ID())), j.encode(), s...)
-		tx.Set(q.Key(markKey(died, j.ID())), nil, append(slices.Clip(s), kv.TTL(DiedFor))...)
+		q.bury(tx, j, s)
 		return IsDead, q.end(tx, j, IsDead, o.Remember)
 	} else if j.Schedule != "" {
 		return IsWaiting, q.rerun(tx, j, due, s)
@@ -106,6 +105,12 @@ func (q Queue) Settle(tx *kv.Tx, qkey string, o Outcome) (State, error) {
 		return IsWaiting, q.wakeCoalesced(tx, j, false)
 	}
 	return IsWaiting, nil
+}
+
+// bury stores a job as a dead one, with the mark by which the status tells of its death.
+func (q Queue) bury(tx *kv.Tx, j Job, s space) {
+	tx.Set(q.Key(deadKey(j.ID())), j.encode(), s...)
+	tx.Set(q.Key(markKey(died, j.ID())), nil, append(slices.Clip(s), kv.TTL(DiedFor))...)
 }
 
 // FinishCancelled turns a running job that this very transaction has cancelled into one that is

@@ -26,6 +26,7 @@ type Stats struct {
 	Failures, Losses                         int64
 	Failing, Overdue                         int
 	Capped, Paused                           bool
+	HeldSchedules                            int
 }
 
 // figures reads one figure after the other, up to the first error.
@@ -233,9 +234,9 @@ func (q Queue) Stats(ctx context.Context, n *kv.Node) (Stats, map[Lane]int, erro
 			return f.err
 		})
 	}
-	var dropped map[SeriesName]periodic.Declaration
+	var declared map[SeriesName]periodic.Declaration
 	reading.Go(func() (err error) {
-		dropped, err = q.Dropped(n.Reader(ctx))
+		declared, err = q.Declarations(n.Reader(ctx))
 		return err
 	})
 	if err := reading.Wait(); err != nil {
@@ -249,7 +250,8 @@ func (q Queue) Stats(ctx context.Context, n *kv.Node) (Stats, map[Lane]int, erro
 			oldestInLanes = f.OldestDue
 		}
 	}
-	all.leaveOutHeld(dropped)
+	all.leaveOutHeld(declared)
+	all.HeldSchedules = len(all.latelyHeld(declared))
 	if all.err != nil {
 		return Stats{}, nil, all.err
 	}

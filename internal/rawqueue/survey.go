@@ -55,7 +55,7 @@ type Trouble struct {
 	// have panicked within PanickedFor.
 	Died, Panicked int
 	Stall          Stall    // it counts only after ConfirmStall
-	Held           []Series // see LatelyHeld
+	Held           []Series // see latelyHeld
 }
 
 // lanesTimeout keeps a queue with very many lanes from hiding its other trouble, or that of others.
@@ -65,11 +65,15 @@ const lanesTimeout = 250 * time.Millisecond
 func (q Queue) Trouble(ctx context.Context, n *kv.Node) (Trouble, error) {
 	f, most := q.newFigures(ctx, n), 0
 	f.readTrouble()
-	if f.err == nil && f.Consumers == 0 {
-		dropped, err := q.Dropped(n.Reader(ctx))
-		f.err = err
-		f.leaveOutHeld(dropped)
+	if f.err != nil {
+		return Trouble{}, f.err
 	}
+	declared, err := q.Declarations(n.Reader(ctx))
+	if err != nil {
+		return Trouble{}, err
+	}
+	f.leaveOutHeld(declared)
+	held := f.latelyHeld(declared)
 	if f.Failing > 0 {
 		f.each(failing, func(it kv.Item) bool {
 			tries, _ := strconv.Atoi(string(it.Value))
@@ -86,10 +90,6 @@ func (q Queue) Trouble(ctx context.Context, n *kv.Node) (Trouble, error) {
 	}
 	if f.err != nil {
 		return Trouble{}, f.err
-	}
-	held, err := q.LatelyHeld(n.Reader(ctx), f.now)
-	if err != nil {
-		return Trouble{}, err
 	}
 	var cancel func()
 	f.ctx, cancel = context.WithTimeout(ctx, lanesTimeout)

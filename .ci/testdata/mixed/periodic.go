@@ -1,5 +1,5 @@
-// A release removes a schedule of Periodic while hosts of the last release still declare it. The
-// variable PERIODIC names the schedules of a host. Each run adds one to ran/NAME/PERIOD/END.
+// Releases add and remove schedules of Periodic while hosts of the last release run beside them.
+// The variable PERIODIC names the schedules of a host. Each run adds one to ran/NAME/PERIOD/END.
 
 package main
 
@@ -36,14 +36,22 @@ func removeSchedule(s *site) {
 	s.replace("a", old)
 	s.do("a", "goes-on kept", "goes-on removed")
 
-	// A schedule goes on while a host of the last release declares it.
+	// The consumers of the last release run a new schedule, and hold it after a rollback.
+	s.env = []string{"PERIODIC=kept removed added"}
+	s.replace("b", today)
+	s.do("a", "goes-on added")
+	s.env = []string{"PERIODIC=kept removed"}
+	s.replace("b", old)
+	s.do("a", "has-ended added", "each-once added")
+
+	// The last release does not vouch for its schedules, so none of them stops below today's level.
 	s.env = []string{"PERIODIC=kept"}
 	s.replace("b", today)
 	s.do("a", "goes-on removed")
 	s.replace("a", today)
+	s.replace("c", today)
 	s.do("a", "goes-on removed")
 
-	s.replace("c", today)
 	s.raise()
 	s.do("a", "has-ended removed", "each-once kept", "each-once removed")
 }

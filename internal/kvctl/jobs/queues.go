@@ -69,6 +69,10 @@ func queuesText(all []admin.QueueReport) string {
 				console.Escape(q.Name),
 				strings.Join(lanes, ", "))
 		}
+		if q.HeldSchedules > 0 {
+			notes += fmt.Sprintf("\nSchedules of %s that are held, because no running process "+
+				"declares them: %d\n", console.Escape(q.Name), q.HeldSchedules)
+		}
 		if q.Paused {
 			q.Name += " (paused)"
 		}

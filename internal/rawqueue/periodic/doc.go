@@ -1,13 +1,12 @@
-// Package periodic knows which program declares a schedule of kvqueue.Periodic, so that the schedule
-// stops when a release removes it. It is apart from rawqueue because every host needs it, also that
-// of a release which has no queue any more.
+// Package periodic lets a schedule of kvqueue.Periodic run while a running process declares it. It
+// is apart from rawqueue because every host needs [Start], also one without a queue.
 //
-// Each such schedule has a Declaration, and each program a list of those that it has stored. A start
-// that lacks one on the list drops it. From then on a period runs only if a running process that
-// still declares the schedule has vouched for it. If none does, the schedule is held. The next start
-// that declares it resumes it.
+// Each such schedule has a [Declaration]. A process that declares the schedule vouches there for
+// each period shortly before it begins, and withdraws that when it stops. A consumer starts a run
+// only with a voucher. So nobody has to notice the death of a process, because a dead one vouches
+// for nothing. And nobody asks which program or release a process is.
 //
-// So a schedule that is not dropped depends on no process, and costs no write. A restart, an outage
-// or a service that is scaled to zero changes nothing for it. And nobody has to notice the death of
-// a process, because a dead one vouches for nothing.
+// A due run without a voucher is held. It runs when a start declares the schedule again, unless a
+// release may have renamed the schedule, and the new name has run meanwhile. The run then becomes a
+// dead letter. internal/testing/deploymodel has these rules as a model.
 package periodic

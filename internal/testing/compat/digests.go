@@ -17,7 +17,7 @@ func (s *State) checkDigests(ctx context.Context, t testing.TB, n *kv.Node) {
 	q := kvqueue.New[string]("digests", kvqueue.Options{})
 	yearly := kvqueue.Schedule{Cron: "0 9 1 7 *"}
 	before := schedule(t, q, n.Reader(ctx))
-	must(t, kvqueue.Periodic(q, "yearly", yearly, "digest").Prepare(ctx, n))
+	startWith(ctx, t, n, kvqueue.Periodic(q, "yearly", yearly, "digest"))
 	after := schedule(t, q, n.Reader(ctx))
 	if before.Schedule != yearly || after.JobID != before.JobID ||
 		!after.Period.Equal(before.Period) {

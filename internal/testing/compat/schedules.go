@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/rawqueue"
+	"github.com/hessonite/kv/internal/rawqueue/periodic"
 	"github.com/hessonite/kv/kvqueue"
 )
 
@@ -25,6 +26,14 @@ func (s *State) checkSchedules(ctx context.Context, t testing.TB, n *kv.Node) {
 	s.keepsLastInvoice(ctx, t, n)
 }
 
+// startWith does with a schedule what the start of a host does.
+func startWith(ctx context.Context, t testing.TB, n *kv.Node, schedule kv.Part) {
+	t.Helper()
+	ctx, start := periodic.Begin(ctx, n)
+	must(t, schedule.Prepare(ctx, n))
+	must(t, start.Accept(ctx))
+}
+
 // resumesReminders checks that the held schedule runs only once it is declared.
 func resumesReminders(ctx context.Context, t testing.TB, n *kv.Node) {
 	t.Helper()
@@ -39,7 +48,11 @@ func resumesReminders(ctx context.Context, t testing.TB, n *kv.Node) {
 	if !held.Held || held.Name != "removed" || held.Value != "reminder" {
 		t.Errorf("the schedule that was removed is %+v", held)
 	}
-	must(t, kvqueue.Periodic(q, held.Name, held.Schedule, held.Value).Prepare(ctx, n))
+	startWith(ctx, t, n, kvqueue.Periodic(q, held.Name, held.Schedule, held.Value))
+	resumed := schedule(t, q, n.Reader(ctx))
+	if resumed.Held || resumed.JobID == "" || !resumed.Period.Equal(held.Period) {
+		t.Errorf("got the schedule %+v, want a run for the held period %v", resumed, held.Period)
+	}
 	runsExactly(ctx, t, n, q, []string{"reminder"})
 }
 
@@ -48,7 +61,7 @@ func (s *State) keepsLastInvoice(ctx context.Context, t testing.TB, n *kv.Node) 
 	t.Helper()
 	q := kvqueue.New[string]("invoices", kvqueue.Options{})
 	yearly := kvqueue.Schedule{Cron: "0 9 1 7 *"}
-	must(t, kvqueue.Periodic(q, "yearly", yearly, "invoice").Prepare(ctx, n))
+	startWith(ctx, t, n, kvqueue.Periodic(q, "yearly", yearly, "invoice"))
 	all, err := kv.Collect(rawqueue.Named("invoices").AllSeries(n.Reader(ctx)))
 	if len(all) != 1 || err != nil {
 		t.Fatalf("the invoices have the schedules %+v: %v", all, err)

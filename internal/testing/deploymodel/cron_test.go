@@ -16,16 +16,17 @@ type cronWorld struct {
 	*cronStory
 	Queue
 	processes
-	// twinRan has the names of the renamed job whose due run is for a period in which the job has run
-	// under its other name.
+	// twinRan has the names of the renamed job whose due run is for a period in which the job has
+	// run under its other name.
 	twinRan Set
 	// isBehind has the names whose due run is for an earlier period than the other name's.
 	isBehind Set
 	// overlapped says that both names have run in one claim, because both were declared. From then
 	// on nothing tells them from two jobs.
 	overlapped bool
-	// isSettled says that OldName has run for a period that began while Unrelated was stored and not
-	// held, and that Unrelated has not been held since. settles says that its due run will do so.
+	// isSettled says that OldName has run for a period that began while Unrelated was stored and
+	// not held, and that Unrelated has not been held since. settles says that its due run will do
+	// so.
 	isSettled, settles bool
 	// fault is the promise that the last step has broken.
 	fault string

@@ -6,9 +6,9 @@
 // declaration of the process that acts, and those of the running processes. A differential test
 // makes the same steps on real hosts, and compares the verdicts and the records.
 //
-// The tests of this package add what users do and what they are promised, and visit every state that
-// those steps can reach. They explore small worlds by default, and all worlds at the size long. To
-// change a rule of the product, change it here first, and explore again.
+// The tests of this package add what users do and what they are promised, and visit every state
+// that those steps can reach. They explore small worlds by default, and all worlds at the size
+// long. To change a rule of the product, change it here first, and explore again.
 //
 // The model has one table with two records, up to three processes, and one queue with three
 // schedules. Expiry has one record. It leaves out keys, types, the order of migrations across

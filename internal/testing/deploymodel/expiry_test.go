@@ -6,8 +6,8 @@ import (
 )
 
 func TestExpiry(t *testing.T) {
-	// In these stories a tool has the very declaration of the release before Expires, so two promises
-	// conflict.
+	// In these stories a tool has the very declaration of the release before Expires, so two
+	// promises conflict.
 	limits := map[string][]string{
 		"added":                 {"expires despite a nightly tool"},
 		"added without a raise": {"saved"},

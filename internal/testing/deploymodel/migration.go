@@ -2,7 +2,8 @@ package deploymodel
 
 import "slices"
 
-// Migrations is how many migrations a table can have. They are numbered in the order of declaration.
+// Migrations is how many migrations a table can have. They are numbered in the order of
+// declaration.
 const Migrations = 3
 
 // Decl is what a process declares about the migrations of a table.

@@ -61,11 +61,10 @@ func Queue(ctx context.Context, n *kv.Node, q rawqueue.Queue) (admin.QueueReport
 	if err != nil {
 		return admin.QueueReport{}, err
 	}
-	held, err := q.LatelyHeld(n.Reader(ctx), n.Now())
 	report := admin.QueueReport{Name: q.Name(), Due: s.Due, Scheduled: s.Scheduled,
 		Running: s.Running, Failing: s.Failing, Overdue: s.Overdue, Dead: s.Dead,
 		Consumers: s.Consumers, OldestDueSeconds: s.OldestDue.Seconds(), Paused: s.Paused,
-		Capped: s.Capped, HeldSchedules: len(held)}
+		Capped: s.Capped, HeldSchedules: s.HeldSchedules}
 	sorted := slices.SortedFunc(maps.Keys(lanes), func(a, b rawqueue.Lane) int {
 		return cmp.Or(lanes[b]-lanes[a], cmp.Compare(a, b))
 	})
@@ -73,5 +72,5 @@ func Queue(ctx context.Context, n *kv.Node, q rawqueue.Queue) (admin.QueueReport
 		report.LongestLanes = append(report.LongestLanes,
 			admin.LaneReport{Name: l.Name(), Due: lanes[l]})
 	}
-	return report, err
+	return report, nil
 }

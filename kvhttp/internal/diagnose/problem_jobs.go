@@ -186,9 +186,9 @@ func (c *reportBuilder) tellHeld(queue string, held []rawqueue.Series) {
 		others = fmt.Sprintf(" The queue has %s in all.", words.Count(len(held), "held schedule"))
 	}
 	c.problem(report.VerdictWatch, "schedule_held").
-		says("The schedule %.100q of the queue %s is held: a later start of %s lacks it, and no "+
-			"running process declares it.%s", held[0].Name.Text(), queue,
-			held[0].Declaration.Program, others).
+		says("The schedule %.100q of the queue %s is held, because no running process declares it.%s",
+			held[0].Name.Text(), queue, others).
 		advises("If a release has removed or renamed it, do nothing: this warning ends after a " +
-			"day. Otherwise deploy a release that declares it, which resumes it.")
+			"day. Otherwise start the service that declares it, which resumes it. A program that " +
+			"stores a schedule and exits must use Repeat in place of Periodic.")
 }

@@ -106,8 +106,10 @@ func (e *explainer) readSchedule(a address, name rawqueue.SeriesName) (schedule,
 		s.Next, s.IsOff = "none: the schedule is stopped", true
 		return s, nil
 	case p.IsHeld(run, e.now):
-		s.Next = fmt.Sprintf("none: the schedule is held, because a start of %s lacked it %s",
-			p.Declaration.Program, relative(p.Declaration.Dropped, e.now))
+		s.Next = "none: the schedule is held, because no running process declares it"
+		if since := p.Declaration.HeldSince(); !since.IsZero() {
+			s.Next += "; the last was seen " + relative(since, e.now)
+		}
 		s.IsOff, s.Trouble = true, true
 		return s, nil
 	case run.State() == rawqueue.IsRunning:
@@ -115,11 +117,8 @@ func (e *explainer) readSchedule(a address, name rawqueue.SeriesName) (schedule,
 	default:
 		s.Next, s.Trouble, err = e.describeWaiting(p, run)
 	}
-	switch {
-	case p.Stopped:
+	if p.Stopped {
 		s.Next += "; the schedule is stopped, so no run follows"
-	case p.Declaration.IsDropped():
-		s.Next += "; a later start lacks the schedule, so it goes on only while a process declares it"
 	}
 	return s, err
 }
