@@ -66,9 +66,9 @@
 // Deploy the index with [Table.Index] first, and change that to [Table.Unique] in the next release.
 //
 // An index or a sum is known by its name. If a new build would give a stored record other keys,
-// [Table.Prepare] repairs the index. It fails instead while another running build declares that, and
-// the index then needs a new name. It also refuses a declaration that would misread stored records.
-// No function gets a value that nobody has stored or passed.
+// [Table.Prepare] repairs the index. It fails instead if other running builds declare it and none
+// agrees, and the index then needs a new name. It also refuses a declaration that would misread
+// stored records. No function gets a value that nobody has stored or passed.
 //
 // # Changing the expiry
 //
@@ -91,8 +91,9 @@
 // The job can also start a moment earlier, so if it finds the record, compare the expiry with
 // [kv.ReadTx.Now].
 //
-// The manual has a [guide to tables] and their [stored format].
+// The manual has a [guide to tables], one to [schema changes], and their [stored format].
 //
 // [guide to tables]: https://github.com/hessonite/kv/blob/main/docs/tables.md
+// [schema changes]: https://github.com/hessonite/kv/blob/main/docs/schema-changes.md
 // [stored format]: https://github.com/hessonite/kv/blob/main/docs/reference/formats.md
 package kvtable
