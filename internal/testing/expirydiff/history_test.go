@@ -30,6 +30,7 @@ var (
 const (
 	clients   = 2
 	histories = 27 // in each cluster
+	rounds    = 8
 	// settled is when all has ended that follows a start or a stop: a program has left the roster,
 	// has outranked the others long enough, and the checks have had their turns.
 	settled = deploy.SilenceLimit + deploy.OutrankedFor + 4*deploy.LookEvery +
@@ -66,7 +67,7 @@ func runHistories(t *testing.T, seed uint64) {
 		}
 	}
 	random := rand.New(rand.NewPCG(seed, histories))
-	for round := range testkit.BySize(3, 8, 8) {
+	for round := range rounds {
 		host := 1 + random.IntN(clients)
 		wasRunning := hosts.Running(host)
 		if wasRunning && random.IntN(2) == 0 {
@@ -173,7 +174,12 @@ func (h *history) start(host int) {
 	p := h.newProcess()
 	h.note("%s starts on host %d", p.Name, host)
 	hasPassed := h.hasPassed(p.table.Prepare(h.t.Context(), h.hosts.Node(host)))
+	// The model's stories add no Expires that says "never", so it lets any record refuse a start.
+	// The rule counts only one that would get a time.
+	exists := h.model.Exists
+	h.model.Exists = exists && p.Expiry(h.model.Token) != deploymodel.Never
 	h.agree("the start's verdict", hasPassed, h.model.Start(p.Policy))
+	h.model.Exists = exists
 	if hasPassed {
 		h.running[host] = p
 	}
