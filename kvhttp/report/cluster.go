@@ -88,8 +88,9 @@ type Migration struct {
 // changes no verdict.
 type Notice struct {
 	// Kind is "unprotected" (see transport.Stats.Unprotected), "starved" (see kv.Status.Starved),
-	// "distance", "far", "declines", "index_build", "table_check", "table_repaired", "migration" or
-	// "migration_held". docs/tasks/troubleshooting.md explains them.
+	// "distance", "far", "declines", "index_build", "table_check", "table_repaired",
+	// "table_lengthened", "migration" or "migration_held". docs/tasks/troubleshooting.md explains
+	// them.
 	Kind  string   `json:"kind"`
 	Text  string   `json:"text"`
 	Nodes []string `json:"nodes"` // that it is about
