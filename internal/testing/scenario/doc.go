@@ -3,7 +3,7 @@
 // releases have left. Most run in virtual time. Those with real processes or sockets run in real
 // time. With -disk nodes keep their data on disk, and with -raft voters decide:
 //
-//	go test ./internal/testing/scenario -run Scenario07 -args -disk
+//	go test -tags=heavy ./internal/testing/scenario -run Scenario07 -args -disk
 //
 // Each scenario is a story that some replicated store has got wrong. A test covers scenario 07 if
 // its name, or that of a subtest, contains Scenario07. A lint fails when a number has no test. Each

@@ -81,10 +81,10 @@
 //
 // # Using it
 //
-// In this directory:
+// In this directory, after export GOFLAGS=-tags=heavy:
 //
 //	go test                                  20 seeds, 2 with splits, and 8 on kvhost
-//	go test -tags=long                       200 seeds, 12 with splits, and 200 on kvhost
+//	go test -tags=heavy,long                 200 seeds, 12 with splits, and 200 on kvhost
 //	go test -run Seeds -seeds 20000          more
 //	go test -run Seeds -plan hosts           only on kvhost
 //	go test -run Seeds -plan one-voter       on kvhost with a single voter
