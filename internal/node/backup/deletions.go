@@ -37,7 +37,7 @@ type remembered struct {
 	bases []cluster.Version
 	keys  *keyFilter
 	upTo  cluster.Version
-	// seen is where the store ended at the last collection. A key that was written again up to there
+	// seen is where the store ended at the last collection. A key that was set again up to there
 	// had no tombstone to collect. If a sync drops that write, the tombstone is back, but upTo has
 	// passed it. So all this holds only while seen is a part of the store's history.
 	seen cluster.Version

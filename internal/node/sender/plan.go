@@ -90,7 +90,7 @@ type shardProgress struct {
 	complete bool
 	lsn      cluster.LSN // if complete: the replica has everything up to here
 	resume   bool        // incomplete, but its stream can be resumed
-	reverts  bool        // diverged, but the staging store will revert the keys that the offer lists
+	reverts  bool        // diverged, but the staging store will revert the listed keys
 }
 
 // shardProgresses reads from an offer how much of each shard a sync can build on. f is the end of

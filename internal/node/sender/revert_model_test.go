@@ -9,10 +9,10 @@ import (
 	"maps"
 	"math"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
@@ -77,7 +77,8 @@ func (s *modelStore) become(other *modelStore, lsn cluster.LSN) {
 
 // lead begins a term at the end of the store.
 func (s *modelStore) lead(epoch cluster.Epoch) {
-	h, err := s.history.Append(cluster.Reign{Epoch: epoch, ID: cluster.NewReignID(), First: s.end() + 1})
+	term := cluster.Reign{Epoch: epoch, ID: cluster.NewReignID(), First: s.end() + 1}
+	h, err := s.history.Append(term)
 	must(s.t, err)
 	s.history = h
 	s.flush()
@@ -137,7 +138,8 @@ func (s *modelStore) randomEntry(r *rand.Rand) []record.Record {
 		rec.Tombstone, rec.Value = true, nil
 	case n < 400: // a write with its receipt
 		id := record.ReceiptID{15: byte(r.Uint32())}.At(s.now.cutoff(slot) + 1 + r.Int64N(100))
-		return []record.Record{rec, {Slot: slot, Key: record.ReceiptKey(slot, id), Value: []byte("r")}}
+		receipt := record.Record{Slot: slot, Key: record.ReceiptKey(slot, id), Value: []byte("r")}
+		return []record.Record{rec, receipt}
 	case n < 450:
 		rec = record.NewCutoff(slot, s.now.cutoff(slot)+1+r.Int64N(40))
 	case n < 500:
@@ -187,7 +189,9 @@ func describe(r record.Record) string {
 
 // checkRecords compares a capture above an LSN with the model. Only two things may be missing: a
 // tombstone up to the horizon, and a receipt up to its slot's cutoff.
-func (s *modelStore) checkRecords(e storage.Engine, shard cluster.Shard, above cluster.LSN) contents {
+func (s *modelStore) checkRecords(
+	e storage.Engine, shard cluster.Shard, above cluster.LSN,
+) contents {
 	s.t.Helper()
 	got, horizon := captured(s.t, e, shard, above), e.Horizons()[shard]
 	for k, r := range got {
@@ -285,7 +289,7 @@ func (s *modelStore) checkDerived(e storage.Engine, held contents) {
 	s.sameKeys("the key index", s.indexed(e, held), visible)
 }
 
-// indexed returns the keys of the key index, but not those that the index may keep when they are gone.
+// indexed returns the keys of the key index, without those that are gone.
 func (s *modelStore) indexed(e storage.Engine, held contents) (keys []string) {
 	for {
 		err := e.Keys(s.t.Context(), storage.Range{}, false, func(k []byte) bool {
@@ -298,7 +302,7 @@ func (s *modelStore) indexed(e storage.Engine, held contents) (keys []string) {
 			must(s.t, err)
 			return keys
 		}
-		time.Sleep(time.Millisecond) // it is being built
+		runtime.Gosched() // it is being built
 	}
 }
 
@@ -323,7 +327,8 @@ func (s *modelStore) checkPurge(limit cluster.LSN) {
 		}
 		for k, r := range s.checkRecords(s.e, shard, 0) {
 			if r.Tombstone && r.LSN <= limit {
-				s.t.Fatalf("a purge up to %d has left the tombstone of %q at %d", limit, k.key, r.LSN)
+				s.t.Fatalf("a purge up to %d has left the tombstone of %q at %d",
+					limit, k.key, r.LSN)
 			}
 		}
 	}

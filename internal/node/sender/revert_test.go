@@ -202,7 +202,7 @@ func TestRevertAgainstModel(t *testing.T) {
 	}
 }
 
-// partAndRevert lets two stores take turns as the primary. It returns how many shards were reverted.
+// partAndRevert lets two stores take turns as the primary. It counts the reverted shards.
 func partAndRevert(r *rand.Rand, old, next *modelStore) (reverted int) {
 	// Most purges stay below the end of the common history, so that most shards are reverted.
 	tidy := func(s *modelStore, common cluster.LSN) {
@@ -333,7 +333,7 @@ func TestRevertAfterAnotherFailover(t *testing.T) {
 			}
 			moved.st.Drop()
 		}
-		// With the same end the list holds. But the delta was of the second term, and must come again.
+		// With the same end the list holds. But the delta of the second term must come again.
 		replica.write(modelSet("{y}", "dropped"))
 		replica.write(modelSet("{x}1", "dropped"))
 		s := beginSync(replica, primary)
@@ -348,7 +348,7 @@ func TestRevertAfterAnotherFailover(t *testing.T) {
 	})
 }
 
-// A reverted shard is complete only with a delta, and only on the base from which its list was made.
+// A reverted shard is complete only with a delta, and only on the base of its list.
 func TestRevertRefusesWhatWouldLoseKeys(t *testing.T) {
 	forEachEngine(t, func(t *testing.T, kind string) {
 		replica, primary, _ := parted(t, kind)
@@ -384,7 +384,7 @@ func TestPlanOfARevert(t *testing.T) {
 		"staged in full": {func(o *wire.Offer, _ *syncSource) {
 			o.Positions[shard] = storage.StagePosition{Kind: storage.StageFull, LSN: 9}
 		}, full},
-		"tombstones are gone": {func(_ *wire.Offer, src *syncSource) { src.horizons[shard] = 3 }, full},
+		"purged": {func(_ *wire.Offer, src *syncSource) { src.horizons[shard] = 3 }, full},
 	} {
 		replica, primary, _ := parted(t, "memory")
 		o, _ := beginSync(replica, primary).negotiate()

@@ -72,8 +72,8 @@ type Offer struct {
 	Staging   bool
 	History   cluster.History
 	Positions [cluster.NumShards]storage.StagePosition
-	// Diverged has the keys that the staging store will revert, or is nil. It travels in the body of
-	// the frame; see EncodeDivergence.
+	// Diverged has the keys that the staging store will revert, or is nil. It travels in the body
+	// of the frame; see EncodeDivergence.
 	Diverged *storage.Divergence
 }
 

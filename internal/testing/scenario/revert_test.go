@@ -71,7 +71,8 @@ func (diverging) id(i int) cluster.NodeID { return cluster.NodeID(kvtest.ID(i)) 
 func (c diverging) setLocally(i int, keys ...string) {
 	c.t.Helper()
 	for _, k := range keys {
-		must(c.t, c.Node(i).Set(within(c.t, time.Minute), []byte(k), []byte(kvtest.ID(i)), kv.AckLocal()))
+		ctx := within(c.t, time.Minute)
+		must(c.t, c.Node(i).Set(ctx, []byte(k), []byte(kvtest.ID(i)), kv.AckLocal()))
 	}
 }
 
@@ -94,7 +95,8 @@ func (c diverging) wantSync(primary, replica int, kind string) {
 	inStep(c.t, c.Node(primary), c.Node(replica))
 	same(c.t, c.Node(primary), c.Node(replica))
 	s := c.Node(replica).Status()
-	if s.Sync.Kind != kind || s.DroppedTail == 0 || kind == "delta" && s.Sync.ReadBytes > bigShard/10 {
+	if s.Sync.Kind != kind || s.DroppedTail == 0 ||
+		kind == "delta" && s.Sync.ReadBytes > bigShard/10 {
 		c.t.Fatalf("%s has dropped %d records, after the sync %+v; want a %s sync",
 			s.ID, s.DroppedTail, s.Sync, kind)
 	}
@@ -281,7 +283,8 @@ func TestIncrementalBackupOfARevertedNode(t *testing.T) {
 				_, err = kv.Restore(ctx, restored, &full, kv.Incremental(&incremental))
 				must(t, err)
 				if got := dump(t, restored); len(got) != 199 || got["{big}1"] != "" {
-					t.Errorf("%d keys are restored, and the deleted one is %.60q", len(got), got["{big}1"])
+					t.Errorf("%d keys are restored, and the deleted one is %.60q",
+						len(got), got["{big}1"])
 				}
 			})
 		})
@@ -334,7 +337,9 @@ func longKeys(size int) *kv.Batch {
 // lists above a limit.
 func (c diverging) largestOffer(limit int) *atomic.Int64 {
 	var largest atomic.Int64
-	c.Network.Intercept(func(from, _ cluster.NodeID, p transport.Protocol, f *transport.Frame) transport.Verdict {
+	c.Network.Intercept(func(
+		from, _ cluster.NodeID, p transport.Protocol, f *transport.Frame,
+	) transport.Verdict {
 		if from != "n1" || p != "replicate" {
 			return transport.Pass
 		}
@@ -347,7 +352,7 @@ func (c diverging) largestOffer(limit int) *atomic.Int64 {
 	return &largest
 }
 
-// A shard whose keys are too many for an offer, or for the link, comes in full. Others are reverted.
+// A shard whose keys are too many for an offer, or for the link, comes in full, and no other.
 func TestRevertWithTooManyKeys(t *testing.T) {
 	for name, size := range map[string]int{"for an offer": 8 << 20, "for the link": 1 << 20} {
 		t.Run(name, func(t *testing.T) {
@@ -396,7 +401,9 @@ type slowCaptures struct {
 	slow *atomic.Bool
 }
 
-func (e slowCaptures) Capture(shard cluster.Shard, req storage.CaptureRequest) (storage.Capture, error) {
+func (e slowCaptures) Capture(
+	shard cluster.Shard, req storage.CaptureRequest,
+) (storage.Capture, error) {
 	if e.slow.Load() {
 		time.Sleep(time.Second)
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/hessonite/kv/internal/storage/record"
 )
 
-// A replica that has diverged reverts single keys. A mistake there may show in nothing that a client
-// reads, so this file compares the stores themselves, with their tombstones and hidden records.
+// A replica that has diverged reverts single keys. A mistake there may show in nothing that a
+// client reads, so this file compares the stores, with their tombstones and hidden records.
 
 // countedStaging counts the shards that its install reverts.
 type countedStaging struct {
