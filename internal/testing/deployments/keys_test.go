@@ -233,9 +233,11 @@ func TestABuildStartsIfARunningOneAgrees(t *testing.T) {
 		if s.has(0, web, "waiting") {
 			s.Fatal("the index was repaired beside the old worker")
 		}
-		s.deploy(3, worker)
-		time.Sleep(deploy.CheckAfter + 2*time.Minute)
+		s.hosts.Stop(3)
+		time.Sleep(deploy.SilenceLimit + deploy.LookEvery)
+		s.deploy(3, exact()) // now all agree, so its start repairs the index
 		s.finds(0, web, "waiting")
+		time.Sleep(2*deploy.SilenceLimit + time.Second)
 		_, err := s.hosts.Node(0).Get(s.Context(), layoutOf(web).Questions())
 		if !errors.Is(err, kv.ErrNotFound) {
 			s.Errorf("the questions are still stored: %v", err)

@@ -24,12 +24,17 @@ import (
 const childVariable = "HESSONITE_TEST_DEPLOYMENT"
 
 func TestMain(m *testing.M) {
-	arg := os.Getenv(childVariable)
-	if arg == "" {
+	var err error
+	switch {
+	case os.Getenv(childVariable) != "":
+		err = runChild(os.Getenv(childVariable))
+	case os.Getenv(shopVariable) != "":
+		err = runShop(os.Getenv(shopVariable))
+	default:
 		testkit.ManyStores()
 		os.Exit(m.Run())
 	}
-	if err := runChild(arg); err != nil {
+	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
