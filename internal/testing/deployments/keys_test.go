@@ -237,7 +237,7 @@ func TestABuildStartsIfARunningOneAgrees(t *testing.T) {
 		time.Sleep(deploy.SilenceLimit + deploy.LookEvery)
 		s.deploy(3, exact()) // now all agree, so its start repairs the index
 		s.finds(0, web, "waiting")
-		time.Sleep(2*deploy.SilenceLimit + time.Second)
+		time.Sleep(2*deploy.SilenceLimit + 2*deploy.LookEvery) // the last answer takes a look
 		_, err := s.hosts.Node(0).Get(s.Context(), layoutOf(web).Questions())
 		if !errors.Is(err, kv.ErrNotFound) {
 			s.Errorf("the questions are still stored: %v", err)
