@@ -22,7 +22,6 @@ import (
 
 var (
 	simDefects = flag.Bool("defects", false, "TestDefects builds each planted defect and looks for it")
-	simPatches = flag.Bool("patches", false, "TestDefects checks that each patch fits the source")
 	simDefect  = flag.String("defect", "", "TestDefects looks for these planted defects, as txn-*")
 )
 
@@ -36,7 +35,7 @@ const (
 
 // TestDefects plants defects, a file of testdata/defects each, and fails if TestSeeds does not find
 // one within as many seeds as its file says. That can take hours, so without -defects or
-// -defect it only reads the files:
+// -defect it only checks that the files fit the source:
 //
 //	go test -tags=heavy ./internal/testing/sim -run 'TestDefects$' -defects -v -timeout 0
 func TestDefects(t *testing.T) {
@@ -57,9 +56,6 @@ func TestDefects(t *testing.T) {
 			must(t, err)
 			d, err := parseDefect(string(text))
 			must(t, err)
-			if !*simPatches && !*simDefects && *simDefect == "" {
-				return
-			}
 			patched, err := d.apply()
 			must(t, err)
 			if d.test != nil && !hasTest(t, d.test[0], d.test[1]) {
