@@ -153,7 +153,8 @@ func (c *cut) capture(ctx context.Context) error {
 
 // progress tells the status how far a cut has got that builds on no earlier one.
 func (c *cut) progress() survey.Progress {
-	return survey.Progress{Kind: survey.FullBackup, Name: c.Name, Done: c.limit.bytes.Load(), Left: -1}
+	return survey.Progress{Kind: survey.FullBackup, Name: c.Name,
+		Done: c.limit.bytes.Load(), Left: -1}
 }
 
 // isNeeded reports whether a file that is complete changes what its chain restores. An exact

@@ -25,8 +25,8 @@ import (
 	"github.com/hessonite/kv/kvtable"
 )
 
-// These tests are about long work: it must not be taken for a fault, a short fault must not undo it,
-// and the status must say how far it has got.
+// These tests are about long work: it must not be taken for a fault, a short fault must not undo
+// it, and the status must say how far it has got.
 
 // awaitReport waits until the report of a node's cluster matches a pattern.
 func awaitReport(t *testing.T, n *kv.Node, pattern string) {

@@ -8,7 +8,7 @@
 // A work is done by lanes: this library, and its peers. A lane is three processes of package
 // member, and several works share them. Within a run the lanes take turns, so that what else the
 // machine does hits all of them alike. What is compared is the median of the runs' ratios. The
-// works of the packages lone and millions need no members.
+// works of the packages lone, millions and catchup need no members.
 //
 // # Before you optimize
 //

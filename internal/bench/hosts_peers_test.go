@@ -10,5 +10,6 @@ func TestPeers(t *testing.T) {
 		t.Run(store, func(t *testing.T) { smokeHosts(t, store) })
 	}
 	t.Run("postgres with millions", func(t *testing.T) { smokeMillions(t, lanePostgres) })
+	t.Run("postgres catches up", func(t *testing.T) { smokeCatchup(t, lanePostgres) })
 	t.Run("etcd with faults", func(t *testing.T) { smokeFaults(t, laneEtcd) })
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hessonite/kv/internal/bench/catchup"
 	"github.com/hessonite/kv/internal/bench/lone"
 	"github.com/hessonite/kv/internal/bench/member"
 )
@@ -29,15 +30,29 @@ func described() (all []work) {
 			all = append(all, *size.work(row))
 		}
 	}
-	return append(all, *millionsWork())
+	for _, size := range catchupSizes() {
+		for _, task := range catchupTasks() {
+			all = append(all, *size.work(task))
+		}
+	}
+	return append(all, *millionsWork(), *blipsWork())
 }
 
 // beMember never returns if this process was started as one of three hosts.
 func beMember() {
-	if len(os.Args) != 2 || os.Args[1] != memberArg {
+	if len(os.Args) != 2 {
 		return
 	}
-	if err := member.Serve(os.Stdin, os.Stdout, openMember); err != nil {
+	var err error
+	switch os.Args[1] {
+	case memberArg:
+		err = member.Serve(os.Stdin, os.Stdout, openMember)
+	case catchup.HostArg:
+		err = catchup.ServeHost(os.Stdin, os.Stdout)
+	default:
+		return
+	}
+	if err != nil {
 		log.Fatal(err)
 	}
 	os.Exit(0)
@@ -50,7 +65,10 @@ func main() {
 		"a prefix stands for all that begin so, unless a dot follows it")
 	flag.IntVar(&o.runs, "runs", 5, "how often each lane runs")
 	flag.Float64Var(&o.scale, "scale", 1, "the share of entries and operations to measure with")
-	flag.IntVar(&o.records, "records", 1_000_000, "with millions: the size of the table")
+	flag.IntVar(&o.records, "records", 1_000_000, "with millions and blips: the size of the table")
+	flag.IntVar(&o.rounds, "rounds", 20, "with blips: how often the primary is disturbed")
+	flag.StringVar(&o.prepared, "prepared", "",
+		"with catchup and blips: keep kv's loaded tables in this directory, for later runs")
 	flag.StringVar(&o.results, "results", "results.json", "the file that figures are kept in; "+
 		"those of lanes that are measured again are replaced")
 	flag.BoolVar(&o.add, "add", false, "add the runs to those in -results, and replace none")
@@ -81,7 +99,8 @@ func main() {
 type options struct {
 	what, results, render   string
 	merge, stores, profiles string
-	peers                   string
+	peers, prepared         string
+	rounds                  int
 	runs, parallel, records int
 	lasting                 time.Duration
 	scale, seconds          float64
@@ -115,11 +134,14 @@ type choice struct {
 	onHosts  []hostWork
 	faults   []faultWork
 	lone     []loneSize
+	catchup  []catchupSize
 	millions bool
+	blips    bool
 }
 
 // chosen reads -what. "all" stands for the works on hosts without faults, and "faults" for those
-// with faults, except for "healthy". A row of a lone host stands for all rows of its size.
+// with faults, except for "healthy". A row of a lone host stands for all rows of its size, and so
+// does a task of catchup.
 func (o *options) chosen() (choice, error) {
 	asked, used := strings.Split(o.what, ","), map[string]bool{}
 	wanted := func(name, family string) (yes bool) {
@@ -143,7 +165,12 @@ func (o *options) chosen() (choice, error) {
 			c.lone = append(c.lone, size)
 		}
 	}
+	c.catchup = slices.DeleteFunc(catchupSizes(), func(size catchupSize) bool {
+		return !slices.ContainsFunc(catchupTasks(),
+			func(task catchupTask) bool { return wanted(size.work(task).name, "catchup") })
+	})
 	c.millions = wanted(millionsWork().name, "millions")
+	c.blips = wanted(blipsWork().name, "blips")
 	for _, a := range asked {
 		if !used[a] {
 			return choice{}, fmt.Errorf("no work is named %q; -list names them", a)
@@ -187,6 +214,16 @@ func (o *options) measure(ctx context.Context) error {
 	}
 	for _, size := range c.lone {
 		if err := o.measureLone(ctx, size, kept); err != nil {
+			return err
+		}
+	}
+	for _, size := range c.catchup {
+		if err := o.measureCatchup(ctx, size, kept); err != nil {
+			return err
+		}
+	}
+	if c.blips {
+		if err := o.checkBlips(ctx, os.Stdout); err != nil {
 			return err
 		}
 	}

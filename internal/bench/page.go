@@ -67,6 +67,7 @@ func (r *results) pageTables() map[string]string {
 		"orders":   r.comparison(works["orders"], r.serviceCell, lanePostgres),
 		"bookings": r.comparison(works["bookings"], r.serviceCell, lanePostgres),
 		"faults":   r.faultsTable(),
+		"catchup":  r.catchupTable(),
 		"millions": r.millionsTable(),
 		"PostgreSQL": r.headlines("Operations per second, on two shared cores",
 			lanePostgres, postgresHeadlines),

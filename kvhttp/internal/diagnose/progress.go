@@ -8,8 +8,8 @@ import (
 	"github.com/hessonite/kv/kvhttp/internal/words"
 )
 
-// This file tells how far long tasks have got. They are no work of the report, because a script that
-// waits for a settled cluster must not wait for them.
+// This file tells how far long tasks have got. They are no work of the report, because a script
+// that waits for a settled cluster must not wait for them.
 
 // indexBuild is what all processes together say about the build of one index.
 type indexBuild struct {
@@ -17,8 +17,8 @@ type indexBuild struct {
 	hosts []cluster.NodeID
 }
 
-// noteIndexBuilds adds a notice for each index that is being built. Several processes may take turns
-// at one build.
+// noteIndexBuilds adds a notice for each index that is being built. Several processes may take
+// turns at one build.
 func (c *reportBuilder) noteIndexBuilds() {
 	var builds []*indexBuild
 	byName := map[[2]string]*indexBuild{}
@@ -55,8 +55,8 @@ func (b *indexBuild) add(host cluster.NodeID, p survey.Progress) {
 	}
 }
 
-// fullBackupText says how far a full backup to an archive has got, in a sentence that follows another
-// one. It returns "" if none is being made.
+// fullBackupText says how far a full backup to an archive has got, in a sentence that follows
+// another one. It returns "" if none is being made.
 func (c *reportBuilder) fullBackupText(archive string) string {
 	var total int64
 	for _, g := range c.groups {
