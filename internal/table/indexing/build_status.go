@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/internal/table"
 	"github.com/hessonite/kv/internal/table/steps"
@@ -24,14 +25,17 @@ type buildStatus struct {
 	table *table.Table
 	index string
 
-	passed    atomic.Int64
-	left      atomic.Int64 // -1 until the first count
-	nextCount time.Time
+	passed atomic.Int64
+	left   atomic.Int64 // -1 until the first count
+
+	sinceCount clock.Stopwatch // since the last count, or the beginning of the pass
+	countAfter time.Duration
 }
 
 // newBuildStatus begins the account of a pass. A short pass never counts its records.
 func newBuildStatus(t *table.Table, index string) *buildStatus {
-	s := &buildStatus{table: t, index: index, nextCount: time.Now().Add(steps.ProgressEvery)}
+	s := &buildStatus{table: t, index: index, sinceCount: clock.Start(),
+		countAfter: steps.ProgressEvery}
 	s.left.Store(-1)
 	return s
 }
@@ -47,7 +51,7 @@ func (s *buildStatus) advance(ctx context.Context, n *kv.Node, step buildStep) {
 	if left := s.left.Load(); left > 0 {
 		s.left.Store(max(left-int64(step.passed), 0))
 	}
-	if time.Now().Before(s.nextCount) {
+	if s.sinceCount.Elapsed() < s.countAfter {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, countTimeout)
@@ -58,5 +62,5 @@ func (s *buildStatus) advance(ctx context.Context, n *kv.Node, step buildStep) {
 	if err == nil { // otherwise the status goes without
 		s.left.Store(int64(left))
 	}
-	s.nextCount = time.Now().Add(recountEvery)
+	s.sinceCount, s.countAfter = clock.Start(), recountEvery
 }
