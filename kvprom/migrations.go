@@ -31,17 +31,17 @@ func MigrationDefinitions() []Definition {
 	}
 	return []Definition{
 		{topic, "hessonite_migration_done", Gauge, labels(),
-			"1 if the migration has passed all records.", known},
+			"1 if the migration has passed all records, and has caught up.", known},
 		{topic, "hessonite_migration_failing", Gauge, labels(),
-			"1 if its last try has failed, if it has stalled for two minutes, or if it is outdated " +
-				"and all running programs name it.", known},
+			"1 if its last try has failed, if it has stalled for two minutes, or if it waits " +
+				"for a decision.", known},
 		{topic, "hessonite_migration_outdated", Gauge, labels(),
-			"1 if a release from before it has written since it began.", known},
+			"1 if it waits for a decision: `kvctl migration repeat` or `accept`.", known},
 		{topic, "hessonite_migration_records", Gauge, labels(),
 			"Records that the migration has passed.", known},
 		{topic, "hessonite_migration_waiting", Gauge, labels("reason", "host"),
-			"1, with the reason migration or declaration, or with program and each host " +
-				"of that program.", "while a migration waits"},
+			"1, with the reason migration, declaration, decision or level, or with program and " +
+				"each host of that program.", "while a migration waits"},
 		{topic, "hessonite_migration_expected_records", Gauge, labels(),
 			"Records that the table had when the migration began.", estimated},
 		{topic, "hessonite_migration_left_seconds", Gauge, labels(),
