@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/table/deploy"
 	"github.com/hessonite/kv/internal/table/trial"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtable"
 )
 
@@ -85,6 +86,7 @@ func TestManyTablesGetTheirFencesInOneStart(t *testing.T) {
 }
 
 func TestAFenceWaitsForADeadProcessAndIsRefusedBesideALiveOne(t *testing.T) {
+	testkit.Slow(t)
 	inCluster(t, cluster.MaxLevel, func(s *shop) {
 		s.deploy(plain().withCopy())
 		_, err := s.beside(1, plain())
@@ -140,6 +142,7 @@ func TestUnfenceLetsAnOlderReleaseMarkAgain(t *testing.T) {
 
 // A program that is alone in a roster does not renew its entry, so its end does not show.
 func TestUnfencePassesAMinuteAfterTheLastProgramHasEnded(t *testing.T) {
+	testkit.Slow(t)
 	inCluster(t, cluster.MaxLevel, func(s *shop) {
 		s.deploy(plain().withCopy())
 		s.group.Kill(0)

@@ -111,10 +111,9 @@ func (s *shop) logged() string {
 func (s *shop) logger() hclog.Logger { return hclog.New(&hclog.LoggerOptions{Output: s}) }
 
 // open runs the first release, which stores Ann and Bob.
-func (s *shop) open(f func(*shop)) {
+func (s *shop) open() {
 	s.deploy(plain())
 	s.save(client{ID: "ann", Street: "Elm"}, client{ID: "bob", Street: "Oak"})
-	f(s)
 }
 
 // alone runs f on a standalone node.
@@ -125,13 +124,13 @@ func alone(t *testing.T, f func(*shop)) {
 		must(t, err)
 		defer n.Close()
 		s.n = n
-		s.open(f)
+		s.open()
+		f(s)
 	})
 }
 
 // inCluster runs f on node 0 of three, at a feature level.
 func inCluster(t *testing.T, level uint32, f func(*shop)) {
-	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		s := &shop{T: t}
 		s.group = kvtest.NewGroup(t, 3,
@@ -139,7 +138,8 @@ func inCluster(t *testing.T, level uint32, f func(*shop)) {
 			kvtest.WithOptions(func(_ int, o *kv.Options) { o.Logger = s.logger() }))
 		s.n = s.group.Node(0)
 		runAnew(s.n)
-		s.open(f)
+		s.open()
+		f(s)
 	})
 }
 

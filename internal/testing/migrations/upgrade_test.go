@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/table/deploy"
 	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtable"
 )
 
@@ -55,6 +56,7 @@ func halfDone(more string) string {
 }
 
 func TestNoMigrationBeginsUntilTheLevelHasRisen(t *testing.T) {
+	testkit.Slow(t)
 	inCluster(t, levelOfV09, func(s *shop) {
 		bonus := plain().withBonus(0)
 		s.deploy(bonus)
@@ -68,6 +70,7 @@ func TestNoMigrationBeginsUntilTheLevelHasRisen(t *testing.T) {
 }
 
 func TestBelowTheLevelAPassGoesOnAndARollbackOutdatesIt(t *testing.T) {
+	testkit.Slow(t)
 	inCluster(t, levelOfV09, func(s *shop) {
 		s.save(client{"ann", "Elm", 10})
 		s.set(layout.BegunMigrations(), halfDone(""))
@@ -134,6 +137,7 @@ func TestAnOutdatedMigrationThatWasRequiredNeverRunsAgain(t *testing.T) {
 
 // The second service lacks a name that v0.9, or this release below the level, has required.
 func TestRunningProgramsCanRestartThroughTheUpgrade(t *testing.T) {
+	testkit.Slow(t)
 	for _, requiredByV09 := range [][]string{{"copy"}, nil} {
 		inCluster(t, levelOfV09, func(s *shop) {
 			s.set(layout.DoneMigrations(), `[{"name":"copy"},{"name":"dropped"}]`)
