@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/rawqueue/periodic"
 )
@@ -20,9 +21,9 @@ type Declarer struct {
 
 	// vouched is the time of this process's last voucher.
 	vouched time.Time
-	// abandoned is since when each check has found another schedule or value stored, for which
+	// abandoned runs while each check finds another schedule or value stored, for which
 	// nobody vouches.
-	abandoned time.Time
+	abandoned *clock.Stopwatch
 }
 
 // CheckEvery returns the pause between two checks of a process that declares the schedule. Only the
@@ -81,18 +82,18 @@ func (d *Declarer) vouch(tx *kv.Tx, p *Series) {
 func (d *Declarer) Check(ctx context.Context, n *kv.Node) error {
 	p, err := d.Queue.series(n.Reader(ctx), d.Name)
 	if err != nil || !d.isAbandoned(p, n.Now()) {
-		d.abandoned = time.Time{}
-	} else if d.abandoned.IsZero() {
-		d.abandoned = time.Now()
+		d.abandoned = nil
+	} else if d.abandoned == nil {
+		d.abandoned = new(clock.Start())
 	}
 	switch {
 	case err != nil:
 		return err
 	case d.needsVoucher(p, n.Now()):
 		return n.Transact(ctx, d.renew)
-	case d.abandoned.IsZero():
+	case d.abandoned == nil:
 		return nil
-	case time.Since(d.abandoned) < p.Schedule.CheckEvery()*3/2:
+	case d.abandoned.Elapsed() < p.Schedule.CheckEvery()*3/2:
 		return nil // A process with the stored declaration may not have had its check yet.
 	}
 	return n.Transact(ctx, d.takeOver)

@@ -54,6 +54,7 @@ type cronWorld struct {
 }
 
 func TestCron(t *testing.T) {
+	testkit.Slow(t)
 	forSeeds(t, testkit.BySize(6, 30, 200), func(r *rig) {
 		w := &cronWorld{rig: r, queue: kvqueue.New[cronJob]("cron", kvqueue.Options{})}
 		for range cronSteps {

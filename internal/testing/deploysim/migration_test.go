@@ -67,6 +67,7 @@ type tableWorld struct {
 }
 
 func TestMigrations(t *testing.T) {
+	testkit.Slow(t)
 	forSeeds(t, testkit.BySize(6, 30, 200), func(r *rig) {
 		w := newTableWorld(r)
 		w.deploy(0, w.programs[0])

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -35,7 +34,6 @@ type rig struct {
 
 // forSeeds runs f for each seed, by default for that many.
 func forSeeds(t *testing.T, count int, f func(*rig)) {
-	testkit.Slow(t)
 	if *seedCount > 0 {
 		count = *seedCount
 	}
