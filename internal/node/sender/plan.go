@@ -75,6 +75,23 @@ func planSync(src *syncSource, o *wire.Offer) (a *wire.Answer, kind storage.Stag
 	return a, kind
 }
 
+// tombstonesNeeded returns the LSN above which the sync of an answer needs the tombstones.
+//
+// A diverged shard that has yet to be streamed may be reverted, in this round or after the replica
+// has listed its keys. That needs the tombstones above f, even if no other shard is that far behind.
+func tombstonesNeeded(src *syncSource, o *wire.Offer, a *wire.Answer) cluster.LSN {
+	if !o.HasBase {
+		return a.LogFrom
+	}
+	f := src.base.History.Common(o.Base.History, src.end, o.Base.LSN)
+	for i, p := range a.Plans {
+		if f > 0 && p.Stream && o.Changed[i] > f && src.horizons[i] <= f {
+			return min(a.LogFrom, f)
+		}
+	}
+	return a.LogFrom
+}
+
 func unchangedAbove(changed *storage.ShardLSNs, f cluster.LSN) bool {
 	for _, lsn := range changed {
 		if lsn > f {

@@ -83,3 +83,25 @@ func TestPlanSync(t *testing.T) {
 		})
 	}
 }
+
+// With all shards diverged, none takes the log from the common end. Their revert needs the
+// tombstones from there all the same.
+func TestTombstonesAreKeptForARevertOfAllShards(t *testing.T) {
+	first := cluster.Reign{Epoch: 1, ID: cluster.ReignID{1}, First: 1}
+	second := cluster.Reign{Epoch: 2, ID: cluster.ReignID{2}, First: 101}
+	history := cluster.History{Group: cluster.GroupID{1}, Reigns: []cluster.Reign{first, second}}
+	before := cluster.History{Group: history.Group, Reigns: []cluster.Reign{first}}
+	for horizon, want := range map[cluster.LSN]cluster.LSN{100: 100, 101: 200} {
+		src := &syncSource{end: 200, base: storage.Base{History: history, LSN: 200}}
+		o := &wire.Offer{HasBase: true, Base: storage.Base{History: before, LSN: 120}}
+		for i := range o.Changed {
+			o.Changed[i] = 110
+			src.horizons[i] = horizon
+		}
+		a, _ := planSync(src, o)
+		if got := tombstonesNeeded(src, o, a); got != want || a.LogFrom != 200 {
+			t.Errorf("horizon %d: tombstones above %d, want %d; log from %d",
+				horizon, got, want, a.LogFrom)
+		}
+	}
+}

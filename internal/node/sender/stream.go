@@ -46,7 +46,7 @@ func (snd *Sender) decide(s *Session, o *wire.Offer) *wire.Answer {
 	_, src.end = snd.ring.Bounds()
 	a, kind := planSync(src, o)
 	a.Stamp = s.stamp
-	s.pin(a.LogFrom)
+	s.pin(tombstonesNeeded(src, o, a))
 	full := int64(0)
 	for _, p := range a.Plans {
 		if !p.Stream {

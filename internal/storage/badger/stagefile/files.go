@@ -19,8 +19,9 @@ import (
 
 // When a shard is cleared, the files of a build only note that. A file goes once all its shards are
 // cleared. At the end, a table that has other shards too is written again without the cleared ones
-// (split.go). Such a value log stays as it is: no key points to the cleared values, and they go
-// when the engine cleans that log.
+// (split.go). Such a value log stays as it is: no key points to the cleared values. The
+// engine's cleaner counts such a value as live until its key is written again, because the shard's
+// second copy has the same version.
 
 // file is a table or a value log of a build. The builder's lock protects all fields but id.
 type file struct {
