@@ -75,6 +75,14 @@ func (s *startup) noteHigherRanks(all *notes, own *build) (isFree bool) {
 	return true
 }
 
+// yieldsCheck reports whether the same build also runs with a higher rank, as a setting can cause.
+// The processes of a build share one check, and only that one would lengthen expiries in it.
+func (s *startup) yieldsCheck(all *notes) bool {
+	return slices.ContainsFunc(all.roster.Programs, func(p rosterEntry) bool {
+		return p.Build().Is(s.entry.Build()) && all.schema.Ranks.Outranks([]rosterEntry{p}, s.Rank())
+	})
+}
+
 // seesHigherRank reports whether a program with a higher rank may be running.
 func (s *startup) seesHigherRank(ranks format.Ranks, running roster) bool {
 	// The first call spares most tables the look at the node's status.

@@ -6,5 +6,5 @@
 // and a seed of its own, and their processes start and end together. The check runs fixed seeds. To
 // run others:
 //
-//	go test -tags heavy ./internal/testing/expirydiff -clusters 75 -first 100
+//	go test -tags heavy ./internal/testing/expirydiff -clusters 75 -first 200
 package expirydiff

@@ -24,7 +24,8 @@ import (
 
 var (
 	clusters = flag.Int("clusters", 0, "how many to run; 0 leaves it to the size of the check")
-	first    = flag.Int("first", 0, "the number of the first cluster")
+	// In the cluster 104, one executable runs with two ranks while a record expires too early.
+	first = flag.Int("first", 104, "the number of the first cluster")
 )
 
 const (
