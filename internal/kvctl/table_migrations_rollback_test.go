@@ -5,6 +5,7 @@ package kvctl
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"io"
@@ -243,6 +244,22 @@ func TestAnOutdatedMigrationOfV09TravelsWithItsRecords(t *testing.T) {
 		d.kvctl("migration accept -yes balances bonus", 0)
 		d.kvctl("status", 0)
 		d.hasBalances(n, "map[0:10]")
+	})
+}
+
+// The rest of the pass would give the imported records a second bonus.
+func TestAnOutdatedPassTakesNoRecordsThatAreMigrated(t *testing.T) {
+	testkit.Slow(t)
+	afterBonus(t, func(d *desk, _ *kv.Node) {
+		n := d.elsewhere()
+		d.openBalances(n, 10)
+		last := base64.StdEncoding.EncodeToString([]byte("!a9#"))
+		d.must(n.Set(d.Context(), []byte("kvtable/balances/g/begun"),
+			[]byte(`[{"name":"bonus","outdated":true,"last":"`+last+`"}]`)))
+		d.kvctl("import -overwrite after", 4, "and is done in the source")
+		d.kvctl("import -overwrite before", 0)
+		d.payBonus(n)
+		d.hasBalances(n, "map[30:10]")
 	})
 }
 

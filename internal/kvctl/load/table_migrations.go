@@ -86,8 +86,10 @@ func stateOfMigration(all format.Migrations, name string) string {
 }
 
 // fitsAllRecords reports whether a migration is about to mark all records, whatever they have had.
-func fitsAllRecords(live format.Migrations, name string) bool {
-	return live.IsOutdated(name) && !live.NeedsAccept(name) && live.Progress(name).Cursor == nil
+// The rest of its pass gets records without a question, so those must not have had it.
+func fitsAllRecords(source, live format.Migrations, name string) bool {
+	return live.IsOutdated(name) && !live.NeedsAccept(name) && live.Progress(name).Cursor == nil &&
+		(live.HasPassed(name) || !source.HasBegun(name))
 }
 
 // migrationDifferences names the migrations that have got further in one place than in the other.
@@ -99,7 +101,7 @@ func migrationDifferences(source, live format.Migrations, sourceName string) (al
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		there, here := stateOfMigration(source, name), stateOfMigration(live, name)
 		switch {
-		case fitsAllRecords(live, name):
+		case fitsAllRecords(source, live, name):
 		case there != here:
 			all = append(all, fmt.Sprintf("%s %s in the cluster, and %s in the %s", name, here,
 				there, sourceName))

@@ -2,11 +2,13 @@ package deploy
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/table"
 	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/steps"
 )
 
 // This file has the catch-up, which follows a migration's pass and works off its dirty markers.
@@ -59,7 +61,7 @@ func (m *migrator) catchUp(tx *kv.Tx, id table.Key, p *format.Migration, repeats
 		keys.SetMarkers(tx, rec, rec.Markers.Without(m.Name))
 		return call()
 	}
-	differs, err := table.DryRun(tx, call)
+	differs, err := wouldChange(tx, call)
 	if err != nil {
 		return err
 	}
@@ -73,6 +75,21 @@ func (m *migrator) catchUp(tx *kv.Tx, id table.Key, p *format.Migration, repeats
 	}
 	p.Skipped++
 	return nil
+}
+
+// wouldChange makes a dry run of a call. A failure of the function counts as a change: it may well
+// come from meeting a record again, as when the function inserts what it has inserted before.
+func wouldChange(tx *kv.Tx, call func() error) (bool, error) {
+	hasFailed := false
+	differs, err := table.DryRun(tx, func() error {
+		err := call()
+		if steps.IsTransient(err) || errors.Is(err, kv.ErrOverloaded) {
+			return err
+		}
+		hasFailed = err != nil
+		return nil // DryRun still fails if the error has spoiled the transaction
+	})
+	return differs || hasFailed, err
 }
 
 // clearMarker takes the marker from a record that the pass meets, which calls the function anyway.

@@ -83,9 +83,10 @@ func (all Migrations) IsOutdated(name string) bool {
 	return m.Outdated && !(m.OutdatedBy == byMarkers && all.Tracked.Of(name).Marked)
 }
 
-// SetOutdated changes what IsOutdated reports of a migration that has begun.
+// SetOutdated changes what IsOutdated reports of a migration that has begun. If it is outdated once
+// more, the marking of its records starts again.
 func (all *Migrations) SetOutdated(name string, outdated bool) {
-	if all.IsOutdated(name) == outdated {
+	if !outdated && !all.IsOutdated(name) {
 		return
 	}
 	all.EndCatchUp(name)

@@ -316,13 +316,32 @@ func TestACatchUpThatFailsNamesItsRecord(t *testing.T) {
 		})
 		s.deploy(r)
 		s.deploy(plain())
-		s.save(client{"ann", "Ash", 0}, client{ID: "bob"})
+		s.save(client{"ann", "Ash", 0}, client{ID: "cy"})
 		s.deploy(r)
 		s.says(s.status(), "State:failing", "migration_fails", "at a record")
 		s.hasMarkers(1)
-		s.save(client{ID: "bob", Street: "Fir"})
+		s.save(client{ID: "cy", Street: "Fir"})
 		time.Sleep(time.Minute)
 		s.isDone(r, true)
+	})
+}
+
+// The function cannot get a record twice, and has written something when it finds that out.
+func TestADryRunThatFailsAsksForADecision(t *testing.T) {
+	alone(t, func(s *shop) {
+		r := plain().with("m", func(tx *kv.Tx, c client) error {
+			tx.Add([]byte("calls"), 1)
+			return addresses.Insert(tx, c)
+		})
+		s.deploy(r)
+		s.deploy(plain())
+		s.save(client{"ann", "Ash", 0}, client{"cy", "Fir", 0})
+		s.deploy(r)
+		s.says(s.status(), "WaitsFor:decision", "Undecided:1", "kvctl migration accept")
+		must(s, s.kvctl(admin.AcceptMigration, "m"))
+		s.isDone(r, true)
+		s.holds(addresses, "[{ann Elm 0} {bob Oak 0} {cy Fir 0}]")
+		s.says(s.otherKeys(), "calls=3\n")
 	})
 }
 

@@ -199,3 +199,16 @@ func TestAStandaloneNodeCanGoBackToV09(t *testing.T) {
 		s.holds(addresses, "[{ann Ash 0} {bob Oak 0} {cy Fir 0}]")
 	})
 }
+
+func TestTheMarkingStartsAgainAfterAReturnToV09(t *testing.T) {
+	alone(t, func(s *shop) {
+		// It had passed Ann, whom v0.9 has then written without a marker.
+		s.set(layout.DoneMigrations(), `[{"name":"copy","outdated":true}]`)
+		s.set(layout.TrackedMigrations(), `[{"name":"copy","marked":true}]`)
+		s.set(layout.BegunMigrations(), fmt.Sprintf(`[{"name":"copy","catchUp":true,"cursor":%q}]`,
+			base64.StdEncoding.EncodeToString([]byte("ann#"))))
+		s.startV09()
+		s.deploy(plain().withCopy(kvtable.Repeatable()))
+		s.holds(addresses, "[{ann Elm 0} {bob Oak 0}]")
+	})
+}
