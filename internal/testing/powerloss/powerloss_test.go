@@ -157,6 +157,28 @@ func TestForeign(t *testing.T) {
 	same(t, "removed", contents(t, d, "db/own"), "-", "3")
 }
 
+// The owner of a foreign directory does not flush a file that was created through the disk.
+func TestFileCreatedInAForeignDirectory(t *testing.T) {
+	d := watch(t, Options{
+		Foreign: func(dir string) bool { return dir == "db" },
+		Flushed: func(string) bool { return true },
+	})
+	db := filepath.Join(d.o.Root, "db")
+	check(t, disk.MkdirAll(d, db))
+	f, err := d.OpenFile(filepath.Join(db, "table"), os.O_CREATE|os.O_EXCL|os.O_WRONLY)
+	check(t, err)
+	defer f.Close()
+	_, err = f.WriteAt([]byte("1"), 0)
+	check(t, err)
+	same(t, "written", contents(t, d, "db/table"), "-", "1")
+	check(t, f.Sync())
+	same(t, "its name was not flushed", contents(t, d, "db/table"), "-", "1")
+	check(t, d.Sync(db))
+	same(t, "all was flushed", contents(t, d, "db/table"), "1")
+	check(t, os.WriteFile(filepath.Join(db, "table"), []byte("2"), 0o600))
+	same(t, "changed by the owner", contents(t, d, "db/table"), "2")
+}
+
 // There are no more states than were asked for, and the two at the ends are among them.
 func TestSample(t *testing.T) {
 	d := watch(t, Options{})
