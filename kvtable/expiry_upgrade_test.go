@@ -173,3 +173,14 @@ func TestThePassReachesWhatV09HasWrittenAfterIt(t *testing.T) {
 		expiresAt(t, n, 2, now.Add(9*aDay))
 	})
 }
+
+func TestNothingExpiresWhileAVersionThatSaysNeverWaits(t *testing.T) {
+	testkit.Slow(t)
+	withRetention(t, func(r retention) {
+		earlierStore{accepted: atVersion1, kept: aYear}.write(r.T, r.group.Node(0), r.began.UTC())
+		r.keep(1, 2, 0)
+		time.Sleep(checkedWithin)
+		r.says("Expires.2 of the table visits waits", "level max")
+		r.keeps(1, 0)
+	}, kvtest.WithCoordinator(cluster.WithView(cluster.View{Version: 1, Level: 11})))
+}

@@ -150,8 +150,11 @@ func (t *Table) MayRemoveExpiry(ranks format.Ranks, rec *format.Record, v any) b
 }
 
 // LongerExpiry returns the later expiry that a check gives a record, if there is one. A record that
-// cannot be decoded, or on which a function panics, gets none.
-func (t *Table) LongerExpiry(ranks format.Ranks, rec *format.Record) (_ time.Time, ok bool) {
+// cannot be decoded, or on which a function panics, gets none. isPassCertain says that no other
+// rank runs. A record of a lower rank may then lose its expiry, as the pass would have it.
+func (t *Table) LongerExpiry(
+	ranks format.Ranks, rec *format.Record, isPassCertain bool,
+) (_ time.Time, ok bool) {
 	defer func() { _ = recover() }()
 	if rec.Expires.IsZero() {
 		return time.Time{}, false
@@ -164,5 +167,6 @@ func (t *Table) LongerExpiry(ranks format.Ranks, rec *format.Record) (_ time.Tim
 	if !isKnown || !IsLater(want, rec.Expires) {
 		return time.Time{}, false
 	}
-	return want, !want.IsZero() || t.MayRemoveExpiry(ranks, rec, v)
+	isDue := isPassCertain && ranks.Of(rec) < t.Rank() && rec.Version <= t.Options.Version
+	return want, !want.IsZero() || isDue || t.MayRemoveExpiry(ranks, rec, v)
 }

@@ -33,8 +33,8 @@ const (
 // errOutranked ends the lengthening when a program with a higher rank has started.
 var errOutranked = errors.New("kvtable: a program with a higher ExpiresVersion runs")
 
-// doubtAfterRestart has a build that has checked the table do so again. Its Options.Expires may read
-// a setting, which now gives a longer time to records that the start's sample has missed.
+// doubtAfterRestart has a build that has checked the table do so again. Its Options.Expires may
+// read a setting, which now gives a longer time to records that the start's sample has missed.
 func (s *startup) doubtAfterRestart(all *notes) {
 	i := slices.IndexFunc(all.checks.Builds, s.entry.Build().Is)
 	if i < 0 || s.Options.Expires == nil {
@@ -120,7 +120,8 @@ func checkExpiries(
 	}
 	outcome.Expiries = a.Expiries.Late
 	outcome.Expiring = a.Expiries.Expiring
-	if a.Expiries.Early == 0 {
+	// The pass may wait for the feature level or a migration, and records must not expire meanwhile.
+	if a.Expiries.Early+a.Expiries.DueToStay == 0 {
 		return nil
 	}
 	l := &lengthening{startup: s}
@@ -138,11 +139,14 @@ type lengthening struct {
 	*startup
 	changed int // records
 	undone  int // those of them that had a higher version
+
+	isPassCertain bool // no program with another rank runs
 }
 
 func (l *lengthening) run(ctx context.Context) error {
 	progress := steps.NewProgress(l.n, l.Table, "lengthen expiries")
 	defer progress.End()
+	site := format.SiteOf(l.n)
 	return steps.EachID(ctx, l.n, l.Keys.Records(), func(ids []table.Key) (int, error) {
 		var step lengthening
 		var passed int
@@ -156,6 +160,8 @@ func (l *lengthening) run(ctx context.Context) error {
 			if l.seesHigherRank(all.schema.Ranks, all.roster) {
 				return errOutranked
 			}
+			state := format.ExpiryState{Ranks: all.schema.Ranks, Roster: all.roster}
+			step.isPassCertain = site.ExpiryObstacle(state, l.Rank()).For != format.WaitsForProgram
 			passed, err = steps.Visit(tx, l.Table, ids, func(s format.Schema, r *format.Record) error {
 				return step.lengthen(tx, s, r)
 			})
@@ -173,7 +179,7 @@ func (l *lengthening) run(ctx context.Context) error {
 
 // lengthen gives one record a later expiry, if it is to get one.
 func (l *lengthening) lengthen(tx *kv.Tx, s format.Schema, old *format.Record) error {
-	want, isLonger := l.LongerExpiry(s.Ranks, old)
+	want, isLonger := l.LongerExpiry(s.Ranks, old, l.isPassCertain)
 	if !isLonger {
 		return nil
 	}

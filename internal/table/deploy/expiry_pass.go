@@ -124,16 +124,14 @@ func (p *expiryPass) obstacle(r kv.Reader, state format.ExpiryState) (format.Wai
 	if wait := p.site.ExpiryObstacle(state, p.Rank()); wait.For != "" {
 		return wait, nil
 	}
-	for _, m := range p.toRun {
-		isDone, err := m.Done(r)
-		if err != nil {
-			return format.Wait{}, err
-		}
-		if !isDone {
-			return format.WaitBehind(p.Name + "/" + m.Name), nil
-		}
+	if len(p.toRun) == 0 {
+		return format.Wait{}, nil
 	}
-	return format.Wait{}, nil
+	all, _, err := ReadMigrations(r, p.Table)
+	if err != nil {
+		return format.Wait{}, err
+	}
+	return p.Keys.WaitOfExpiryPass(all, p.entry), nil
 }
 
 // transact calls f in a transaction, if the pass still is where it was, and may go on. It stores

@@ -111,7 +111,7 @@ func (s *startup) judgeExpiries(ctx context.Context, found *sample) error {
 		s.warnOfRollback(highest)
 		return nil
 	}
-	if tally.Early > 0 {
+	if tally.Early+tally.DueToStay > 0 {
 		s.isCheckUrgent = true
 	}
 	isConfirmed, err := tally.IsConfirmed(ctx, s.Table, confirmAtStart)

@@ -80,6 +80,18 @@ func (s Site) ExpiryObstacle(state ExpiryState, rank int) (w Wait) {
 	return w
 }
 
+// WaitOfExpiryPass returns the wait for the first of a program's migrations that has work left. One
+// that was forgotten has none, although it is never done.
+func (l Layout) WaitOfExpiryPass(all Migrations, p Program) Wait {
+	for _, name := range p.Migrations {
+		stage := all.StageOf(name)
+		if !IsExpires(name) && stage != StageDone && stage != StageAbandoned {
+			return WaitBehind(l.Name() + "/" + name)
+		}
+	}
+	return Wait{}
+}
+
 // expiryStates returns the state of the pass of the highest rank that runs. There is none for the
 // version 0, unless its pass is due.
 func (s Site) expiryStates(r kv.Reader, l Layout, all Migrations) ([]MigrationState, error) {
@@ -107,10 +119,8 @@ func (s Site) expiryStates(r kv.Reader, l Layout, all Migrations) ([]MigrationSt
 		return []MigrationState{m}, nil
 	}
 	m.Wait = s.ExpiryObstacle(state, rank)
-	for _, name := range highest.Migrations {
-		if m.Wait.For == "" && !IsExpires(name) && !all.IsDone(name) {
-			m.Wait = WaitBehind(l.Name() + "/" + name)
-		}
+	if m.Wait.For == "" {
+		m.Wait = l.WaitOfExpiryPass(all, highest)
 	}
 	switch {
 	case m.Wait.For != "":

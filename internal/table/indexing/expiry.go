@@ -21,6 +21,8 @@ type ExpiryTally struct {
 	Early int
 	// Due counts the other records that differ, and have a lower rank. Expires.N changes them.
 	Due int
+	// DueToStay counts those of Due about which the function says "never".
+	DueToStay int
 	// Late counts the other records that stay over table.ExpiryGrace too long.
 	Late int
 	// Expiring counts the other records that expire, although the function says "never".
@@ -73,6 +75,9 @@ func (e *ExpiryTally) Add(t *table.Table, n *kv.Node, rec *format.Record, v any)
 		return
 	case rank < t.Rank():
 		e.Due++
+		if isEarly {
+			e.DueToStay++
+		}
 	case isLate:
 		e.Late++
 	default:
