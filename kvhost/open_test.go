@@ -1,14 +1,66 @@
+//go:build heavy
+
 package kvhost
 
 import (
 	"bytes"
 	"errors"
+	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
+
+// alone returns the options of a single peer on a free port.
+func alone(t *testing.T) Options {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer l.Close()
+	return Options{Cluster: "orders", ID: "a", Dir: filepath.Join(t.TempDir(), "a"),
+		Peers: []string{" a = " + l.Addr().String()}}
+}
+
+func TestWrongOptionsLeaveNothing(t *testing.T) {
+	testkit.RealTime(t)
+	for word, spoil := range map[string]func(*Options){
+		"Cluster is empty": func(o *Options) { o.Cluster = "" },
+		"Options.ID, ":     func(o *Options) { o.ID = "a " },
+		`lists ["a"]`:      func(o *Options) { o.ID = "z" },
+		"Dir is empty":     func(o *Options) { o.Dir = "" },
+		"Peers is empty":   func(o *Options) { o.Peers = nil },
+		`"b:1"`:            func(o *Options) { o.Peers = append(o.Peers, "b:1") },
+		"is one ID":        func(o *Options) { o.Peers[0] += ",b=b:1" },
+		"has no port":      func(o *Options) { o.Peers = append(o.Peers, "b=b") },
+		"is a URL":         func(o *Options) { o.Peers = []string{"a=http://a:1"} },
+		"ID of its own":    func(o *Options) { o.Peers = append(o.Peers, o.Peers...) },
+		`this host is "z"`: func(o *Options) { o.ID, o.Advertise = "z", o.Peers[0][5:] },
+		`write "b"`:        func(o *Options) { o.Peers = append(o.Peers, "\ufeffb=127.0.0.1:1") },
+		`"b#2", which`:     func(o *Options) { o.Peers = append(o.Peers, "b#2=127.0.0.1:1") },
+		"at most":          func(o *Options) { o.Peers[0] = strings.Repeat("b", 300) + "=b:1" },
+		"leave them empty": func(o *Options) { o.Node.ID = "a" },
+		"MinInSync is 2":   func(o *Options) { o.Node.MinInSync = 2 },
+		"is negative":      func(o *Options) { o.Node.MaxMemory = -1 },
+		"names a node":     func(o *Options) { o.ID = "a#2" },
+		"-1 copies":        func(o *Options) { o.Copies = -1 },
+		"give 2 to":        func(o *Options) { o.Copies, o.Node.MinInSync = 1, 2 },
+		"Options.Zone":     func(o *Options) { o.Zone = "west " },
+		"GoneAfter":        func(o *Options) { o.GoneAfter = -1 },
+		"KeyFile":          func(o *Options) { o.TLSFiles.CAFile = "ca.pem" },
+	} {
+		o := alone(t)
+		o.Listen = "127.0.0.1:0"
+		spoil(&o)
+		_, err := Open(t.Context(), o)
+		fails(t, err, kv.ErrInvalid, word)
+		if _, err := os.Stat(o.Dir); err == nil {
+			t.Errorf("%s: the directory was made", word)
+		}
+	}
+}
 
 func TestDefaults(t *testing.T) {
 	name, err := os.Hostname()
@@ -41,6 +93,32 @@ func TestFailedOpenReleasesEverything(t *testing.T) {
 		c.open(o)
 		c.count("a", 1)
 	})
+}
+
+func TestDirectoryOfAnotherIsRefused(t *testing.T) {
+	testkit.Slow(t)
+	o := alone(t)
+	o.Listen = "127.0.0.1:0"
+	h, err := Open(t.Context(), o)
+	must(t, err)
+	_, err = Open(t.Context(), o)
+	fails(t, err, kv.ErrLocked)
+	must(t, h.Close())
+	for word, spoil := range map[string]func(*Options){
+		`this is "a" of "billing"`: func(o *Options) { o.Cluster = "billing" },
+		`belongs to host "a"`:      func(o *Options) { o.ID, o.Peers = "b", []string{"b=b:1"} },
+		"directory of a node":      func(o *Options) { o.Dir = filepath.Join(o.Dir, nodeDir) },
+	} {
+		other := o
+		spoil(&other)
+		_, err := Open(t.Context(), other)
+		fails(t, err, kv.ErrForeign, word)
+	}
+	must(t, os.WriteFile(filepath.Join(o.Dir, ownerFile), []byte(`{"format`), 0o600))
+	fails(t, Recover(t.Context(), o.Dir), kv.ErrDamaged, ownerFile)
+	o.Cluster = "billing"
+	_, err = Open(t.Context(), o)
+	fails(t, err, kv.ErrForeign)
 }
 
 func FuzzDecodeOwner(f *testing.F) {

@@ -1,3 +1,5 @@
+//go:build heavy
+
 package node
 
 import (
@@ -9,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -72,6 +75,30 @@ var largeWrites = []struct {
 	{"batch of 1 MB", batchOf(1_000_000, 1000), time.Second},
 	{"12 MB", batchOf(12_000_000, 12_000_000), 12 * time.Second},
 	{"64 MiB", batchOf(64<<20, 64<<20), 67 * time.Second},
+}
+
+// A replica in step stays so, and counts, while the one record that it is sent takes longer than
+// all timeouts.
+func TestSlowLinkKeepsAReplicaInStep(t *testing.T) {
+	testkit.Slow(t)
+	for _, c := range largeWrites {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g, slow, _ := slowPair(t)
+				g.follow()
+				time.Sleep(time.Second)
+				slow()
+				moves, version := g.replica.Status().Transitions, g.coordinator.View().Version
+				began := time.Now()
+				g.put(c.values...)
+				if took := time.Since(began); took < c.took {
+					t.Errorf("the write took %v, on a link that needs %v", took, c.took)
+				}
+				g.put([]byte("small"))
+				g.inStep(moves, version)
+			})
+		})
+	}
 }
 
 func TestSlowLinkCompletesAFirstSync(t *testing.T) {

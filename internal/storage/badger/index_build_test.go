@@ -1,3 +1,5 @@
+//go:build heavy
+
 package badger
 
 import (
@@ -5,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -14,6 +17,8 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/indexmerge"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/record"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // asEarlierRelease lets an engine commit a run as the releases without a key index do, and go on
@@ -129,6 +134,36 @@ func TestKillAtEachStepOfABuild(t *testing.T) {
 	})
 }
 
+func TestPowerLostAtEachStepOfABuild(t *testing.T) {
+	testkit.Slow(t)
+	m := newMachine(t, SyncNever)
+	m.over.Store(true)
+	e := m.open()
+	leaveStale(t, e)
+	entries := e.Stats().Entries
+	check(t, e.Close())
+	m.e.Store(nil)
+	m.every = 1
+	cut := func(op string) {
+		m.over.Store(false)
+		m.cut(op)
+		m.over.Store(true)
+	}
+	m.o.Hooks.Step = func(step string) error {
+		if step == "index: step" {
+			cut(step)
+		}
+		return nil
+	}
+	awaitIndex(t, openTest(t, m.o))
+	cut(theEnd)
+	m.comeBack(func(t testing.TB, e *Engine) {
+		if checkIndexed(t, e); e.Stats().Entries != entries {
+			t.Errorf("%d of %d entries are left", e.Stats().Entries, entries)
+		}
+	})
+}
+
 // Keys are born and die between the moment at which a build reads them and its step.
 func TestBuildBesideWriters(t *testing.T) {
 	e := openTest(t, Options{})
@@ -198,6 +233,32 @@ func TestDamagedIndexIsBuiltAnew(t *testing.T) {
 			checkIndexed(t, e)
 		}
 	})
+}
+
+// With the longest keys, a merge keeps to its memory and a step fits a transaction.
+func TestBuildWithLongKeys(t *testing.T) {
+	testkit.Slow(t)
+	e := openTest(t, Options{Hooks: realSizes})
+	format := "%04d" + strings.Repeat("k", record.MaxKey-4)
+	const n = indexmerge.MaxBytes/record.MaxKey + 32
+	commitKeys(t, e, false, numbered(format, n-16, n+16)...) // these stay in the index
+	asEarlierRelease(t, e)
+	for i := 0; i < n; i += 32 {
+		commitKeys(t, e, false, numbered(format, i, i+32)...)
+	}
+	commitKeys(t, e, true, numbered(format, n, n+16)...)
+	c := e.cur.Load()
+	m := indexmerge.New(layout.IndexKey(nil), c.filledSlots())
+	for !m.Opened() {
+		_, err := c.mergeSome(m)
+		if check(t, err); m.Bytes() > indexmerge.MaxBytes {
+			t.Fatalf("a merge holds %d bytes", m.Bytes())
+		}
+	}
+	if !m.Postponed() {
+		t.Error("the merge has all slots")
+	}
+	checkIndexed(t, restarted(t, e, false))
 }
 
 // However uneven the slots are, a build reads each key about once.

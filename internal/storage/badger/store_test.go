@@ -1,3 +1,5 @@
+//go:build heavy
+
 package badger
 
 import (
@@ -6,8 +8,11 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/record"
+	"github.com/hessonite/kv/internal/testing/storagetest"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // An entry takes as many of Badger's transactions as it needs. Readers get all of it at once.
@@ -38,4 +43,11 @@ func TestEntryOfManyTransactions(t *testing.T) {
 	if n := e.Count(recs[0].Slot); n != len(recs) || transactions.Load() < 5 {
 		t.Errorf("%d keys after %d transactions", n, transactions.Load())
 	}
+}
+
+func TestLargestTransactions(t *testing.T) {
+	testkit.Slow(t)
+	storagetest.RunLargestTransactions(t, func(t testing.TB, _ int64) storage.Engine {
+		return storagetest.Flushed(openTest(t, Options{Hooks: realSizes}))
+	})
 }

@@ -1,3 +1,5 @@
+//go:build heavy
+
 package badger
 
 import (
@@ -32,6 +34,14 @@ func TestSuite(t *testing.T) {
 	t.Parallel()
 	hooks := testkit.BySize(Hooks{}, Hooks{}, realSizes)
 	runSuite(t, "large", hooks)
+}
+
+func TestSuiteWithOtherCaches(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	for _, size := range []string{"tiny", "off"} {
+		t.Run(size, func(t *testing.T) { runSuite(t, size, Hooks{}) })
+	}
 }
 
 func runSuite(t *testing.T, size string, hooks Hooks) {
