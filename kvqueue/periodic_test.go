@@ -18,9 +18,11 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/rawqueue/periodic"
+	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
+	"github.com/hessonite/kv/transport"
 )
 
 var minutely = Schedule{Every: time.Minute}
@@ -225,6 +227,49 @@ func TestANewNameWithAnEarlierTimeCountsAsHavingRun(t *testing.T) {
 		b.until(2.4)
 		b.hasRun("billing 1.5", "invoices 1")
 		b.hasDead(b.hosts.Node(0), "invoices")
+	})
+}
+
+func TestARollbackRepeatsNoPeriodThatNoConsumerHasRefusedYet(t *testing.T) {
+	testkit.Slow(t)
+	withBilling(t, 1, func(b *billing) {
+		b.until(1.2)
+		earlier := Schedule{Every: time.Minute, Offset: 30 * time.Second}
+		b.parts = func(int) []kv.Part {
+			return append(b.partsWith(), Periodic(b.q, "billing", earlier, "billing"))
+		}
+		b.hosts.Restart(0)
+		b.until(1.7)
+		b.hosts.Stop(0)
+		b.until(2.2)
+		b.release("invoices")
+		b.hosts.Restart(0)
+		b.until(3.2)
+		b.hasRun("billing 1.5", "invoices 1", "invoices 3")
+		b.hasDead(b.hosts.Node(0), "invoices")
+	})
+}
+
+// The other schedule runs while "cleanup" is not declared, but for the period before its run.
+func TestALateRunOfAnotherScheduleCostsARestartNoRun(t *testing.T) {
+	testkit.Slow(t)
+	withBilling(t, 1, func(b *billing) {
+		b.hosts.Stop(0)
+		b.until(1.2)
+		b.parts = func(int) []kv.Part {
+			return []kv.Part{Periodic(b.q, "cleanup", minutely, "cleanup")}
+		}
+		b.hosts.Restart(0)
+		b.release("invoices")
+		b.hosts.Restart(0)
+		b.until(1.7)
+		b.hosts.Stop(0)
+		b.until(2.2)
+		b.release("cleanup")
+		b.hosts.Restart(0)
+		b.until(2.5)
+		b.hasRun("cleanup 2", "invoices 1")
+		b.hasDead(b.hosts.Node(0))
 	})
 }
 
@@ -524,6 +569,7 @@ func TestAScheduleOfTheLastReleaseNeedsAVoucherOnlyFromItsLevelOn(t *testing.T) 
 			must(t, n.Set(t.Context(), []byte("kvqueue/bills/h/"+name), []byte(`{"program":"shop"}`)))
 		}
 		b.startProgram(c.Node(1), "kept", "removed", "new")
+		b.until(0.1) // The level can rise only if the node has said that it knows it.
 		c.Kill(1)
 		b.startProgram(n, "kept")
 		b.work(n)
@@ -537,6 +583,34 @@ func TestAScheduleOfTheLastReleaseNeedsAVoucherOnlyFromItsLevelOn(t *testing.T) 
 		b.until(2.05)
 		b.hasRun("kept 2")
 		b.hasHeld(n, "new", "removed")
+	})
+}
+
+// loneTransport gives a node the address of a host that runs alone.
+type loneTransport struct{ transport.Transport }
+
+func (loneTransport) Addr() string { return survey.LoneAddr }
+
+func TestALoneHostHoldsARenamedScheduleOfTheLastReleaseAtAnyLevel(t *testing.T) {
+	testkit.Slow(t)
+	kvtest.Bubble(t, func(t *testing.T) {
+		below := cluster.View{Version: 1, Level: uint32(feature.VouchedSchedules) - 1}
+		c := kvtest.NewGroup(t, 1, kvtest.WithCoordinator(cluster.WithView(below)),
+			kvtest.WithOptions(func(_ int, o *kv.Options) { o.Transport = loneTransport{o.Transport} }))
+		b, n := newBilling(t), c.Node(0)
+		for _, name := range []string{"kept", "invoices"} {
+			must(t, b.q.Repeat(t.Context(), n, name, minutely, name))
+			must(t, n.Set(t.Context(), []byte("kvqueue/bills/h/"+name), []byte(`{"program":"shop"}`)))
+		}
+		must(t, b.q.Repeat(t.Context(), n, "for-good", minutely, "for-good"))
+		b.startProgram(n, "kept", "billing")
+		b.work(n)
+		b.until(1.5)
+		b.hasRun("billing 1", "for-good 1", "kept 1")
+		b.hasHeld(n, "invoices")
+		if level := n.View().Level; level != below.Level {
+			t.Errorf("got the feature level %d, want %d", level, below.Level)
+		}
 	})
 }
 

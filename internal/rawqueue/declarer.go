@@ -52,6 +52,10 @@ func (d *Declarer) Declare(tx *kv.Tx, declared map[string]bool) (Resumed, error)
 	if p.Stopped { // It is new, so a rollback must stop it, also one to v0.9.
 		p.Declaration.Enforce(tx.Now())
 	}
+	run, err = d.Queue.holdIfRenamed(tx, &p, run, declared)
+	if err != nil {
+		return Resumed{}, err
+	}
 	resumed, err := d.Queue.resume(tx, &p, d.Data, declared)
 	if err != nil {
 		return Resumed{}, err

@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/rawqueue/periodic"
+	"github.com/hessonite/kv/internal/survey"
 )
 
 // This file holds a series that no running process declares. Package periodic has the rules. The
@@ -18,17 +19,23 @@ import (
 // DeclarationKey returns the key of the declaration of a series. One in a lane has none.
 func (q Queue) DeclarationKey(name SeriesName) []byte { return q.Key(declarations + string(name)) }
 
-// inForce returns a declaration as it counts at the feature level of a reader's node.
+// inForce returns a declaration as it counts on a reader's node. It needs a voucher wherever no
+// process of v0.9 can be running.
 func inForce(r kv.Reader, d periodic.Declaration) periodic.Declaration {
 	ours, isOurs := r.(hook.Reader[door])
 	if !isOurs {
 		return d
 	}
 	n := hook.DoorOf(ours).Node()
-	if hook.Has(n, feature.VouchedSchedules) {
+	if hook.Has(n, feature.VouchedSchedules) || isLoneHost(n) {
 		d.Enforce(n.Now())
 	}
 	return d
+}
+
+// isLoneHost reports whether a node is that of a host which no other process can reach.
+func isLoneHost(n *kv.Node) bool {
+	return n.View().Nodes[hook.NodeOf(n).ID()].Addr == survey.LoneAddr
 }
 
 // IsHeld is Declaration.IsHeld at the time of a reader's node. A Reader of the user's has no time,

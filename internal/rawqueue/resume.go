@@ -24,6 +24,24 @@ type Resumed struct {
 	Missed Missed
 }
 
+// holdIfRenamed holds a due run without a voucher that no consumer has come to refuse, if its period
+// may have run under a new name. It returns the run that is left. Any other such run just goes on
+// waiting, so that a restart does not make its schedule look like the new name of another.
+func (q Queue) holdIfRenamed(tx *kv.Tx, p *Series, run Job, declared map[string]bool) (Job, error) {
+	now := tx.Now()
+	isDue := run.State() != 0 && p.canHold(run) && !p.Period.After(now)
+	if !p.isActive() || !isDue || p.Declaration.Allows(p.Period, now) {
+		return run, nil
+	}
+	newName, err := q.findNewName(tx, *p, declared)
+	if err != nil || newName == "" {
+		return run, err
+	}
+	q.withdraw(tx, run)
+	p.Job, p.Owed = "", p.Period
+	return Job{}, nil
+}
+
 // resume ends the hold of a series, if it has a held run. The caller then writes the declaration,
 // and puts the next run. data is the value that the process declares.
 func (q Queue) resume(
@@ -60,7 +78,7 @@ func (q Queue) findNewName(r kv.Reader, held Series, declared map[string]bool) (
 	}
 	last := held.lastRun()
 	// The new name may have an earlier hour, so the hold counts from the last voucher.
-	heldFrom := held.Owed
+	heldFrom := later(held.Owed, held.Period)
 	if !held.Declaration.Until.IsZero() {
 		heldFrom = held.Declaration.HeldSince()
 	}
@@ -73,11 +91,21 @@ func (q Queue) findNewName(r kv.Reader, held Series, declared map[string]bool) (
 		if err != nil {
 			return "", err
 		}
-		if !other.lastRun().Began.Before(heldFrom) {
+		ran := other.lastRun()
+		if ran.Began.Before(heldFrom) {
+			continue
+		}
+		// A late run for an earlier period does not count against a run that is still waiting.
+		if held.Job == "" || held.followsPreviousPeriod(ran.Period) {
 			return name, nil
 		}
 	}
 	return "", nil
+}
+
+// followsPreviousPeriod reports whether a time is after the period before that of the series' run.
+func (p Series) followsPreviousPeriod(t time.Time) bool {
+	return !p.next(t.Add(-time.Nanosecond)).Before(p.Period)
 }
 
 // lastRun returns the last run of a series. Its Began is zero if there was none. Before the first
