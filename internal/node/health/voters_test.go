@@ -105,7 +105,7 @@ func TestLeaderIsHeldDownOnlyIfAnotherHasLed(t *testing.T) {
 		var memory LeaderMemory
 		s := LeaderSigns{Now: start, Delay: 200 * ms, Followers: []Follower{{ID: "a"}, {ID: "b"}}}
 		searches := func(leads bool) (found bool) {
-			for range 2 * reliefAfter / Period {
+			for range 2 * leaderReliefAfter / Period {
 				var v LeaderVerdict
 				s.Now, s.Leads = s.Now.Add(Period), leads
 				v, memory = JudgeLeader(memory, s)
