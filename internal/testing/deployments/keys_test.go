@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/table/deploy"
 	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtable"
 )
 
@@ -77,6 +78,7 @@ func (s *service) roster(b *names) format.Roster {
 }
 
 func TestEachTableHasTheSameSampleWhereverItStands(t *testing.T) {
+	testkit.Slow(t)
 	const filled, empty, records = 20, 3, 3100
 	const want = 60_000 / filled
 	declare := func() (parts []kv.Part, first, last *names) {
@@ -109,6 +111,7 @@ func TestEachTableHasTheSameSampleWhereverItStands(t *testing.T) {
 }
 
 func TestAnExecutableReadsLittleUntilAnotherStartsOrRepairs(t *testing.T) {
+	testkit.Slow(t)
 	const records = 300
 	old := exact()
 	inService(t, 0, []kv.Part{old}, func(s *service) {
@@ -143,6 +146,7 @@ func TestAnExecutableReadsLittleUntilAnotherStartsOrRepairs(t *testing.T) {
 }
 
 func TestARollbackAfterABackgroundRepairReadsAFullSample(t *testing.T) {
+	testkit.Slow(t)
 	old, next := exact(), folding()
 	inService(t, 0, []kv.Part{next}, func(s *service) {
 		s.deploy(0, old)
@@ -166,6 +170,7 @@ func several(fold func(string) string) (parts []kv.Part) {
 }
 
 func TestAStartWaitsOnceForADeadProcess(t *testing.T) {
+	testkit.Slow(t)
 	old := several(strings.Clone)
 	inService(t, 1, old, func(s *service) {
 		for _, part := range old {
@@ -187,6 +192,7 @@ func TestAStartWaitsOnceForADeadProcess(t *testing.T) {
 }
 
 func TestARefusedStartLeavesAllRosters(t *testing.T) {
+	testkit.Slow(t)
 	old := several(strings.Clone)
 	inService(t, 1, old, func(s *service) {
 		store(s, 0, old[0].(*names).Table, numbered(1)...)
@@ -207,6 +213,7 @@ func withoutWaiting() *names {
 }
 
 func TestABuildStartsIfARunningOneAgrees(t *testing.T) {
+	testkit.Slow(t)
 	old := withoutWaiting()
 	inService(t, 3, []kv.Part{old}, func(s *service) {
 		web := exact()
@@ -246,6 +253,7 @@ func TestABuildStartsIfARunningOneAgrees(t *testing.T) {
 }
 
 func TestTwoNewBuildsDoNotAdmitEachOther(t *testing.T) {
+	testkit.Slow(t)
 	old := exact()
 	inService(t, 2, []kv.Part{old}, func(s *service) {
 		store(s, 0, old.Table, numbered(3)...)
@@ -266,6 +274,7 @@ func TestTwoNewBuildsDoNotAdmitEachOther(t *testing.T) {
 }
 
 func TestAChangedRecordNeitherAdmitsNorRefusesABuild(t *testing.T) {
+	testkit.Slow(t)
 	for _, others := range [][]Session{nil, {{ID: 2, Name: "waiting"}}} {
 		old := exact()
 		inService(t, 1, []kv.Part{old}, func(s *service) {
@@ -283,6 +292,7 @@ func TestAChangedRecordNeitherAdmitsNorRefusesABuild(t *testing.T) {
 }
 
 func TestTheRemediesForAChangedIndexWork(t *testing.T) {
+	testkit.Slow(t)
 	old := exact()
 	inService(t, 1, []kv.Part{old}, func(s *service) {
 		store(s, 0, old.Table, numbered(3)...)
@@ -310,6 +320,7 @@ func TestTheRemediesForAChangedIndexWork(t *testing.T) {
 
 // A process of v0.9 renews its entry in the roster, and answers no question.
 func TestALiveRivalThatDoesNotAnswerRefusesUntilItsCheck(t *testing.T) {
+	testkit.Slow(t)
 	inService(t, 1, nil, func(s *service) {
 		canary, running := folding(), exact()
 		n, key := s.hosts.Node(0), layoutOf(running).Roster()

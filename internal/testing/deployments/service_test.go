@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
@@ -25,7 +24,6 @@ type service struct {
 
 // inService runs f in a service whose hosts have all started with the same parts.
 func inService(t *testing.T, clients int, parts []kv.Part, f func(*service)) {
-	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		s := &service{T: t, next: parts}
 		s.hosts = kvtest.NewHosts(t, 1,

@@ -151,13 +151,18 @@ func (s *shop) write(ctx context.Context) error {
 }
 
 func poll(ctx context.Context, isReached func(context.Context) (bool, error)) error {
-	for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
+	tick := time.Tick(50 * time.Millisecond)
+	for {
 		reached, err := isReached(ctx)
 		if err != nil || reached {
 			return err
 		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-tick:
+		}
 	}
-	return ctx.Err()
 }
 
 func (s *shop) hasAwaitedState(ctx context.Context) (bool, error) {

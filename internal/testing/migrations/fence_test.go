@@ -123,7 +123,7 @@ func TestAStartWithoutTheNameIsRefusedIfAFenceOvertakesIt(t *testing.T) {
 
 func TestUnfenceLetsAnOlderReleaseMarkAgain(t *testing.T) {
 	alone(t, func(s *shop) {
-		bonus := plain().withBonus(0)
+		bonus := plain().withBonus()
 		s.deploy(bonus)
 		s.fails(s.kvctl(admin.UnfenceMigration, "bonus"), "has no fence")
 		s.deploy(requiring("bonus"))

@@ -45,12 +45,12 @@ func TestABonusWaitsForADecision(t *testing.T) {
 		admin.RepeatMigration: "[{ann Ash 20} {bob Oak 10} {cy Yew 10}]",
 	} {
 		alone(t, func(s *shop) {
-			bonus := plain().withBonus(0)
+			bonus := plain().withBonus()
 			s.deploy(bonus)
 			s.deploy(plain())
 			s.save(client{"ann", "Ash", 10}, client{ID: "cy", Street: "Fir"})
 			s.save(client{ID: "cy", Street: "Yew"}) // it stays due
-			next := plain().withBonus(0).with("next", func(*kv.Tx, client) error { return nil })
+			next := plain().withBonus().with("next", func(*kv.Tx, client) error { return nil })
 			s.deploy(next)
 			time.Sleep(time.Hour)
 			s.holds(next.Table, "[{ann Ash 10} {bob Oak 10} {cy Yew 10}]")
@@ -72,7 +72,7 @@ func TestABonusWaitsForADecision(t *testing.T) {
 
 func TestADecisionIsNoLongerNeededOnceItsRecordHasGone(t *testing.T) {
 	alone(t, func(s *shop) {
-		bonus := plain().withBonus(0)
+		bonus := plain().withBonus()
 		s.deploy(bonus)
 		s.deploy(plain())
 		s.save(client{"ann", "Ash", 10})
@@ -173,7 +173,7 @@ func TestADryRunLeavesNothingForTheRestOfItsBatch(t *testing.T) {
 func TestThePassClearsTheMarkersThatItMeets(t *testing.T) {
 	alone(t, func(s *shop) {
 		s.save(client{ID: "dan"}, client{ID: "eve"})
-		bonus := plain().withBonus(2 * time.Second)
+		bonus := plain().withSlowBonus()
 		s.deploy(bonus)
 		s.deploy(plain())
 		s.holds(bonus.Table, "[{ann Elm 10} {bob Oak 0} {dan  0} {eve  0}]")
@@ -190,7 +190,7 @@ func TestThePassClearsTheMarkersThatItMeets(t *testing.T) {
 
 func TestWritesThatChangeNoValueMarkNothing(t *testing.T) {
 	alone(t, func(s *shop) {
-		bonus := plain().withBonus(0)
+		bonus := plain().withBonus()
 		s.deploy(bonus)
 		old := plain()
 		old.Index("street", func(c client) kvtable.Key { return kvtable.K(c.Street) })
@@ -223,7 +223,7 @@ func TestEachKindOfWriteMarks(t *testing.T) {
 			})
 			return err
 		},
-		"a migration's function": func(s *shop) error { return s.start(plain().withBonus(0)) },
+		"a migration's function": func(s *shop) error { return s.start(plain().withBonus()) },
 		"a detached child": func(s *shop) error {
 			streets, old := kvtable.New("streets", clientID), plain()
 			kvtable.ReferAll(old.Table, "street", streets, func(c client) []kvtable.Key {
@@ -255,7 +255,7 @@ func TestARunningServiceCatchesUpWithATool(t *testing.T) {
 	for _, o := range []options{{}, {Partitioned: true}} {
 		alone(t, func(s *shop) {
 			declare := func() release { return release{Table: kvtable.New("parts", clientID, o)} }
-			bonus := declare().withBonus(0)
+			bonus := declare().withBonus()
 			s.deploy(bonus)
 			var many []client
 			for i := range 300 { // more than a batch
@@ -281,7 +281,7 @@ func TestTheMarkerOfAnExpiredRecordGoes(t *testing.T) {
 			o := options{Expires: func(client) time.Time { return ends }}
 			return release{Table: kvtable.New("tokens", clientID, o)}
 		}
-		bonus := declare().withBonus(0)
+		bonus := declare().withBonus()
 		s.deploy(bonus)
 		s.deploy(declare())
 		s.save(client{ID: "cy"})
@@ -352,7 +352,7 @@ func TestEachRemedyForADeletedName(t *testing.T) {
 		func(s *shop) { must(s, s.kvctl(admin.ForgetMigration, "bonus")) },
 	} {
 		alone(t, func(s *shop) {
-			s.deploy(plain().withBonus(0))
+			s.deploy(plain().withBonus())
 			s.deploy(plain())
 			time.Sleep(deploy.LookEvery)
 			s.says(s.status(), "put its name into Options.Allows", "kvctl migration forget")
@@ -368,7 +368,7 @@ func TestEachRemedyForADeletedName(t *testing.T) {
 
 func TestForgetEndsTheMarkersForGood(t *testing.T) {
 	alone(t, func(s *shop) {
-		bonus := plain().withBonus(0)
+		bonus := plain().withBonus()
 		s.deploy(bonus)
 		s.fails(s.kvctl(admin.ForgetMigration, "bonus"), "a program that declares", "deploy a release")
 		s.fails(s.kvctl(admin.ForgetMigration, "typo"), `no migration "typo"`, `["bonus"]`)
@@ -387,7 +387,7 @@ func TestForgetEndsTheMarkersForGood(t *testing.T) {
 
 func TestAMigrationThatIsForgottenHalfWayIsNeverDone(t *testing.T) {
 	alone(t, func(s *shop) {
-		bonus := plain().withBonus(2 * time.Second)
+		bonus := plain().withSlowBonus()
 		s.deploy(bonus)
 		s.deploy(plain())
 		time.Sleep(deploy.LookEvery)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -76,13 +77,21 @@ func (r release) withClear() release {
 	}, kvtable.Repeatable())
 }
 
-// withBonus has a migration that shows if it gets a record twice. Each call takes some time.
-func (r release) withBonus(takes time.Duration) release {
-	return r.with("bonus", func(tx *kv.Tx, c client) error {
-		time.Sleep(takes)
-		c.Credit += 10
-		return r.Put(tx, c)
+// withBonus has a migration that shows if it gets a record twice.
+func (r release) withBonus() release { return r.with("bonus", r.payBonus) }
+
+// withSlowBonus has the same migration, but a test can interrupt it between two records.
+func (r release) withSlowBonus() release {
+	r.migration = kvtable.NewMigration("bonus", r.Table, func(tx *kv.Tx, c client) error {
+		time.Sleep(2 * time.Second)
+		return r.payBonus(tx, c)
 	})
+	return r
+}
+
+func (r release) payBonus(tx *kv.Tx, c client) error {
+	c.Credit += 10
+	return r.Put(tx, c)
 }
 
 // shop is a service with a host on which the test deploys.
@@ -154,7 +163,7 @@ func (s *shop) start(r release) error {
 		return err
 	}
 	s.running = r
-	time.Sleep(3 * time.Second)
+	synctest.Sleep(3 * time.Second)
 	return nil
 }
 
@@ -278,7 +287,7 @@ func (s *shop) kvctl(verb admin.MigrationVerb, name string) error {
 			return err
 		}
 	}
-	time.Sleep(deploy.LookEvery + 3*time.Second)
+	synctest.Sleep(deploy.LookEvery + 3*time.Second)
 	return nil
 }
 

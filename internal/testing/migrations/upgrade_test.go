@@ -58,7 +58,7 @@ func halfDone(more string) string {
 func TestNoMigrationBeginsUntilTheLevelHasRisen(t *testing.T) {
 	testkit.Slow(t)
 	inCluster(t, levelOfV09, func(s *shop) {
-		bonus := plain().withBonus(0)
+		bonus := plain().withBonus()
 		s.deploy(bonus)
 		time.Sleep(time.Minute)
 		s.holds(bonus.Table, "[{ann Elm 0} {bob Oak 0}]")
@@ -74,7 +74,7 @@ func TestBelowTheLevelAPassGoesOnAndARollbackOutdatesIt(t *testing.T) {
 	inCluster(t, levelOfV09, func(s *shop) {
 		s.save(client{"ann", "Elm", 10})
 		s.set(layout.BegunMigrations(), halfDone(""))
-		bonus := plain().withBonus(0)
+		bonus := plain().withBonus()
 		s.deploy(bonus)
 		s.isDone(bonus, true)
 
@@ -102,7 +102,7 @@ func TestAnOutdatedPassMarksWhatItWillNotMeet(t *testing.T) {
 		s.save(client{"ann", "Elm", 10}, client{ID: "cy"})
 		s.set(layout.BegunMigrations(), halfDone(`,"outdated":true,"outdatedBy":"f00"`))
 		s.fails(s.kvctl(admin.RepeatMigration, "bonus"), "not marked yet", "run a release that declares")
-		bonus := plain().withBonus(0)
+		bonus := plain().withBonus()
 		s.deploy(bonus)
 		s.holds(bonus.Table, "[{ann Elm 10} {bob Oak 10} {cy  0}]")
 		s.says(s.status(), "WaitsFor:decision", "Undecided:2")
@@ -169,7 +169,7 @@ func TestAMigrationOfV09IsTrackedFromTheFirstStartThatDeclaresIt(t *testing.T) {
 		s.deploy(plain())
 		s.save(client{ID: "cy"})
 		s.hasMarkers(0)
-		s.deploy(plain().withBonus(0))
+		s.deploy(plain().withBonus())
 		s.deploy(plain())
 		s.save(client{ID: "dan"})
 		s.hasMarkers(1)
