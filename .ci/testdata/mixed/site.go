@@ -60,9 +60,7 @@ func story(name string, tell func(*site)) {
 
 func freePeers() (peers []string) {
 	for _, id := range peerIDs {
-		l := listen()
-		defer l.Close()
-		peers = append(peers, id+"="+l.Addr().String())
+		peers = append(peers, id+"="+reserveAddr())
 	}
 	return peers
 }

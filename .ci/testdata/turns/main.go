@@ -51,7 +51,8 @@ func open(ctx context.Context, dir string, turn int) (_ *kv.Node, stop func() er
 		return node, node.Close
 	}
 	if turn == 1 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		// No other program of the check listens at this address, so the port stays free.
+		l, err := net.Listen("tcp", "127.0.0.3:0")
 		check(err)
 		check(os.WriteFile(dir+".peer", []byte("a="+l.Addr().String()), 0o600))
 		check(l.Close())
