@@ -39,6 +39,11 @@ func (t *Table) ParseSchema(it kv.Item) (format.Schema, error) {
 
 // OtherLayoutError returns the ErrSchema of a program whose Options.Partitioned is not the table's.
 func (t *Table) OtherLayoutError() error {
+	if t.IsOfSequence() {
+		return fmt.Errorf("%w: the sequence %q was stored with Options.Partitioned %t, which cannot "+
+			"change; give it another name, and Load moves its numbers with the records",
+			ErrSchema, t.Name, !t.Keys.Partitioned)
+	}
 	return fmt.Errorf("%w: table %q was stored with Options.Partitioned %t, which cannot change; "+
 		"move the records to a table with another name", ErrSchema, t.Name, !t.Keys.Partitioned)
 }

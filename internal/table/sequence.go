@@ -40,10 +40,23 @@ func (t *Table) AddSequence(name string) *Sequence {
 		panic(fmt.Sprintf("kvtable: a sequence is a table of its own, and the name %q is in use",
 			name))
 	}
-	last := New(name, (*lastNumber)(nil), func(v any) Key { return v.(*lastNumber).id() },
-		Options{Partitioned: t.Options.Partitioned, MixedKeys: true})
+	last := NewNumbers(name, t.Options.Partitioned)
 	t.Sequences = append(t.Sequences, last)
 	return &Sequence{Table: t, Numbers: last}
+}
+
+// NewNumbers declares the table that keeps the last numbers of a sequence.
+func NewNumbers(name string, partitioned bool) *Table {
+	return New(name, (*lastNumber)(nil), func(v any) Key { return v.(*lastNumber).id() },
+		Options{Partitioned: partitioned, MixedKeys: true})
+}
+
+// DecodeLast decodes a record of a table from NewNumbers. It returns the name of the table whose
+// records are numbered, the scope, and its last number.
+func (t *Table) DecodeLast(rec *format.Record) (numbered string, scope Key, last int64, _ error) {
+	var stored lastNumber
+	err := t.DecodeInto(&stored, rec)
+	return stored.Table, stored.Scope, stored.Last, err
 }
 
 // Next takes the next number of a scope, as kvtable's Sequence.Next describes.
@@ -52,11 +65,8 @@ func (s *Sequence) Next(tx *kv.Tx, scope Key) (int64, error) {
 		return 0, err
 	}
 	defer hook.EndWrite(tx)
-	if scope == AbsentKey {
-		return 0, fmt.Errorf("%w: the scope of a sequence has a nil pointer", kv.ErrInvalid)
-	}
-	if scope.IsTooLong() {
-		return 0, s.Table.TooLargeError(scope, "bytes in its ID", MaxKeySize)
+	if err := s.checkScope(scope); err != nil {
+		return 0, err
 	}
 	run, err := s.numberingOf(tx, scope)
 	if err != nil {
@@ -71,6 +81,43 @@ func (s *Sequence) Next(tx *kv.Tx, scope Key) (int64, error) {
 		return 0, err
 	}
 	return last + 1, nil
+}
+
+// Raise makes Next give only numbers above n in a scope, as kvtable's Sequence.Raise describes.
+func (s *Sequence) Raise(tx *kv.Tx, scope Key, n int64) error {
+	if err := hook.BeginWrite(tx); err != nil {
+		return err
+	}
+	defer hook.EndWrite(tx)
+	if err := s.checkScope(scope); err != nil {
+		return err
+	}
+	scopes, _ := DoorOf(tx).Notes().Get(s.note()).(map[Key]*numbering)
+	run := scopes[scope]
+	if run == nil {
+		// A whole numbering would cost a scan, and an import raises many scopes at once.
+		last, err := s.readLast(tx, []Key{scope})
+		if err != nil {
+			return err
+		}
+		run = &numbering{last: last[0]}
+	}
+	run.used = max(run.used, n)
+	if n <= run.last {
+		return nil
+	}
+	return s.setLast(tx, scope, run, n)
+}
+
+// checkScope refuses a scope that no ID can begin with.
+func (s *Sequence) checkScope(scope Key) error {
+	if scope == AbsentKey {
+		return fmt.Errorf("%w: the scope of a sequence has a nil pointer", kv.ErrInvalid)
+	}
+	if scope.IsTooLong() {
+		return s.Table.TooLargeError(scope, "bytes in its ID", MaxKeySize)
+	}
+	return nil
 }
 
 // numbering is what one run of a transaction knows of a scope in which it has called Next.
@@ -234,14 +281,44 @@ type RawWrite struct{ Key, Value []byte }
 
 // RaiseLast returns the writes that keep the numbers of some records from being given again, once
 // those are deleted. Only records that have not got their number from Next need one.
-func (s *Sequence) RaiseLast(tx *kv.Tx, records []*format.Record) (writes []RawWrite, _ error) {
-	highest := map[Key]int64{}
+func (s *Sequence) RaiseLast(tx *kv.Tx, records []*format.Record) ([]RawWrite, error) {
+	highest := Highest{}
 	for _, rec := range records {
-		scope, number, ok := splitNumber(rec.ID)
-		if ok && number > highest[scope] {
-			highest[scope] = number
+		highest.Add(rec.ID)
+	}
+	return s.raisingWrites(tx, highest)
+}
+
+// Highest holds the highest number of each scope.
+type Highest map[Key]int64
+
+// Add notes the number of an ID, if the ID ends with one.
+func (h Highest) Add(id string) {
+	scope, number, ok := splitNumber(id)
+	if ok && number > h[scope] {
+		h[scope] = number
+	}
+}
+
+// RaiseSequences raises many scopes in all sequences of the table, with a few requests. The
+// transaction must not call Next.
+func (t *Table) RaiseSequences(tx *kv.Tx, highest Highest) error {
+	for _, numbers := range t.Sequences {
+		s := &Sequence{Table: t, Numbers: numbers}
+		writes, err := s.raisingWrites(tx, maps.Clone(highest))
+		if err != nil {
+			return err
+		}
+		for _, w := range writes {
+			tx.Set(w.Key, w.Value)
 		}
 	}
+	return nil
+}
+
+// raisingWrites returns the writes that raise the last numbers of some scopes. It removes from
+// highest the scopes that need no write.
+func (s *Sequence) raisingWrites(tx *kv.Tx, highest Highest) (writes []RawWrite, _ error) {
 	// A peek comes first, because a read would conflict with every call of Next in the scope.
 	for _, r := range []kv.Reader{tx.Peek(), tx} {
 		scopes := slices.Collect(maps.Keys(highest))

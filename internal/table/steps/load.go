@@ -94,6 +94,7 @@ func (l *loader) run(ctx context.Context, rows iter.Seq2[any, error]) error {
 	if err := l.checkPrepared(ctx); err != nil {
 		return err
 	}
+	isEmpty := true
 	for v, err := range rows {
 		if err != nil {
 			return l.flushAndStop(ctx, table.Key{}, err)
@@ -102,6 +103,12 @@ func (l *loader) run(ctx context.Context, rows iter.Seq2[any, error]) error {
 		if err != nil {
 			return l.flushAndStop(ctx, d.ID, err)
 		}
+		if isEmpty {
+			if err := moveNumbers(ctx, l.n, l.Table, &d); err != nil {
+				return err
+			}
+		}
+		isEmpty = false
 		l.batch = append(l.batch, row{Draft: d})
 		l.bytes += len(d.ID.Text) + len(d.Data)
 		if len(l.batch) == LoadSize || l.bytes >= Bytes {
@@ -112,6 +119,9 @@ func (l *loader) run(ctx context.Context, rows iter.Seq2[any, error]) error {
 		if err != nil {
 			return err
 		}
+	}
+	if isEmpty {
+		return moveNumbers(ctx, l.n, l.Table, nil)
 	}
 	return l.flush(ctx)
 }
@@ -157,7 +167,7 @@ func (l *loader) flush(ctx context.Context) error {
 			err := l.n.Transact(ctx, func(tx *kv.Tx) error {
 				// An error of the store fails the transaction by itself.
 				passed, refusal = l.putMany(tx, some)
-				return nil
+				return l.keepNumbers(tx, some[:passed])
 			})
 			if errors.Is(err, kv.ErrUnconfirmed) {
 				markUnconfirmed(some[:passed])
@@ -185,6 +195,19 @@ func (l *loader) flush(ctx context.Context) error {
 	l.batch = l.batch[:0]
 	l.bytes = 0
 	return nil
+}
+
+// keepNumbers raises the table's sequences to the numbers of some rows. Next then skips those even
+// after the records have expired, or a program without the sequences has deleted them.
+func (l *loader) keepNumbers(tx *kv.Tx, rows []row) error {
+	if len(l.Sequences) == 0 {
+		return nil
+	}
+	highest := table.Highest{}
+	for _, r := range rows {
+		highest.Add(r.ID.Text)
+	}
+	return l.RaiseSequences(tx, highest)
 }
 
 // putMany puts records until one is refused or tx has written much, and returns how many it has
