@@ -33,6 +33,22 @@ func (j *job) consumes(f func() error) {
 
 func failingJob(j *job) { j.consumes(func() error { return errors.New("503") }) }
 
+func dyingJob(j *job) { j.consumes(func() error { return kvqueue.Permanent(errors.New("404")) }) }
+
+// newerJob has a field that its consumer does not know.
+func newerJob(j *job) {
+	type whole struct{ Order int }
+	type partial struct{ Order, Cents int }
+	n := j.onDisk(func(*kv.Options) {})
+	j.transacts(n, func(tx *kv.Tx) error {
+		return kvqueue.New[partial]("refunds", kvqueue.Options{}).Put(tx, partial{1, 500})
+	})
+	n.Go(func(ctx context.Context) {
+		_ = kvqueue.New[whole]("refunds", kvqueue.Options{}).Work(ctx, n, 1,
+			func(context.Context, *kvqueue.Job[whole]) error { return nil })
+	})
+}
+
 func hangingJob(j *job) { j.consumes(func() error { <-j.Context().Done(); return nil }) }
 
 func pausedQueue(j *job) {

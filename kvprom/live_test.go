@@ -52,6 +52,8 @@ var incidents = map[string]struct {
 	"last-week":    {certificateFor(7 * 24 * time.Hour), "CertificateExpiresSoon"},
 	"last-hour":    {certificateFor(time.Hour), "CertificateExpires"},
 	"failing-job":  {failingJob, "JobsFail"},
+	"dying-job":    {dyingJob, "JobsDie"},
+	"newer-job":    {newerJob, "JobsIncompatible"},
 	"hanging-job":  {hangingJob, "JobsOverdue"},
 	"paused-queue": {pausedQueue, "QueuePaused"},
 	"no-consumer":  {noConsumer, "QueueUnserved"},

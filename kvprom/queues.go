@@ -120,6 +120,8 @@ func QueueDefinitions() []Definition {
 			"1 if the queue is paused, so that its consumers take no jobs.", known},
 		{topic, "hessonite_queue_held_schedules", Gauge, []string{"queue"},
 			"Schedules that a process has declared within a day, and that none declares now.", known},
+		{topic, "hessonite_queue_incompatible_jobs", Gauge, []string{"queue"},
+			"Jobs that wait because no running consumer knows one of their fields.", known},
 	}
 }
 
@@ -140,6 +142,7 @@ func (c *Collector) collectQueues(
 	overdue := to[7]
 	paused := to[8]
 	held := to[9]
+	incompatible := to[10]
 	for _, q := range queues {
 		s, err := q.Stats(ctx, n)
 		up(bit(err == nil), q.Name())
@@ -158,5 +161,6 @@ func (c *Collector) collectQueues(
 		overdue(float64(s.Overdue), q.Name())
 		paused(bit(s.Paused), q.Name())
 		held(float64(s.HeldSchedules), q.Name())
+		incompatible(float64(s.Incompatible), q.Name())
 	}
 }

@@ -42,6 +42,7 @@
 //
 //   - when a job has failed three times, or 100 jobs are failing;
 //   - when a job is overdue, or a queue is paused or has no consumer;
+//   - when a job waits because no running consumer knows one of its fields;
 //   - for a day after a job has died, unless you retry or delete it;
 //   - for a day after the last process has stopped that declares a schedule of [Periodic];
 //   - for an hour after a handler has panicked;

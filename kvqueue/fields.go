@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -25,6 +26,28 @@ const restAfterLeaving = 100 * time.Millisecond
 
 // leftPause returns how long a job waits that was left to another consumer.
 func leftPause() time.Duration { return 250*time.Millisecond + rand.N(time.Second) }
+
+// incompatibleError ends an attempt before its handler is called, because no running consumer knows
+// these fields of the job. The job waits again, and has used up no attempt.
+type incompatibleError []string
+
+func (e incompatibleError) Error() string {
+	return "no running consumer knows the fields " + strings.Join(e, ", ")
+}
+
+// incompatiblePause returns how long an incompatible job waits before a consumer looks at it again.
+// It is short at first, because a producer is often only a little ahead of its consumers.
+func incompatiblePause(age time.Duration) time.Duration {
+	limit := min(max(age/4, 5*time.Second), 5*time.Minute)
+	return limit - rand.N(limit/2)
+}
+
+// isDropped reports whether Options.Dropped has a field.
+func (q *queue) isDropped(path string) bool {
+	return slices.ContainsFunc(q.options.Dropped, func(dropped string) bool {
+		return strings.EqualFold(dropped, path)
+	})
+}
 
 // peers are the consumers of a queue at one time.
 type peers struct {
@@ -51,7 +74,11 @@ func (c *consumer) noteType(ctx context.Context) error {
 }
 
 // checkFields returns nil if the handler may have a job without its unknown fields.
-func (c *consumer) checkFields(ctx context.Context, data []byte, unknown []string) error {
+func (c *consumer) checkFields(ctx context.Context, job rawqueue.Job, unknown []string) error {
+	unknown = slices.DeleteFunc(unknown, c.isDropped)
+	if len(unknown) == 0 {
+		return nil
+	}
 	p := c.peers.Load()
 	types := p.types.Load()
 	if types == nil {
@@ -63,7 +90,7 @@ func (c *consumer) checkFields(ctx context.Context, data []byte, unknown []strin
 		p.types.Store(types)
 	}
 	own := c.valueType.Fields
-	held := own.Held(data)
+	held := own.Held(job.Data)
 	for _, lease := range p.leases {
 		other := types.FieldsOf(rawqueue.CapacityOf(lease).Type)
 		// The other must lack nothing that this one knows, or the two would pass the job to and fro.
@@ -73,8 +100,17 @@ func (c *consumer) checkFields(ctx context.Context, data []byte, unknown []strin
 			return errLeft
 		}
 	}
+	if job.Waived {
+		return nil
+	}
+	needed := slices.DeleteFunc(slices.Clone(unknown), func(path string) bool {
+		return types.Dropped(c.valueType, path)
+	})
+	if len(needed) > 0 {
+		return incompatibleError(needed)
+	}
 	for _, pair := range types.Renamed {
-		for i, has := range pair { // after a rollback, the job has the newer name
+		for i, has := range pair { // a later deployment may have renamed the field back
 			lacks := pair[1-i]
 			if _, found := held[lacks]; !found && own.Knows(lacks) && slices.Contains(unknown, has) {
 				return fmt.Errorf("the job has the field %q and lacks %q, and one deployment has "+

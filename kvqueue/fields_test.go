@@ -69,6 +69,7 @@ func TestAJobIsLeftToTheConsumerThatKnowsItsFields(t *testing.T) {
 
 func TestConsumersThatEachLackAFieldDoNotPassAJobAround(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
+		deploy[withBoth](t, n, time.Second)
 		a, b := keepWorking[inCents](n), keepWorking[asAmount](n)
 		putRefund(t, n, withBoth{"a", "250", "2.50"})
 		within(t, time.Second, "the job", func() bool { return a.Load()+b.Load() == 1 })
@@ -95,16 +96,16 @@ func TestAJobWithARenamedFieldFails(t *testing.T) {
 		putRefund(t, n, asAmount{"b", "2.50"})
 		ran += deploy[inCents](t, n, time.Second) // a rollback
 		dead := deadJobs(t, n, q)
-		if ran != 0 || len(dead) != 2 ||
+		if ran != 0 || len(dead) != 1 || stats(t, n, q).Incompatible != 1 ||
 			!strings.Contains(dead[0].Error, `"lines[].cents" and lacks "lines[].amount"`) {
 			t.Fatalf("%d jobs have run, and these are dead: %+v", ran, dead)
 		}
 		// The advice of the error works, and the old field can go afterwards.
 		must(t, steer(t, n, q.Retry, dead[0].ID))
-		ran = deploy[withBoth](t, n, time.Second)
+		ran = deploy[withBoth](t, n, 10*time.Second)
 		putRefund(t, n, inCents{"c", "250"})
-		if ran += deploy[asAmount](t, n, time.Second); ran != 2 {
-			t.Errorf("got %d jobs, want 2", ran)
+		if ran += deploy[asAmount](t, n, time.Second); ran != 3 {
+			t.Errorf("got %d jobs, want 3", ran)
 		}
 	})
 }

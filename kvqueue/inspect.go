@@ -42,6 +42,9 @@ type Stats struct {
 	// HeldSchedules counts the schedules of Periodic that a process has declared within a day, and
 	// that none declares now.
 	HeldSchedules int
+	// Incompatible counts the jobs that wait because no running consumer knows one of their fields.
+	// See Options.Dropped.
+	Incompatible int
 }
 
 // Stats reads the figures of the queue, which are not of one moment. It counts keys, up to 100,000

@@ -50,6 +50,12 @@ type Options struct {
 	// Grace is how long running handlers may go on after Work's context has ended. Default: their
 	// contexts end at once.
 	Grace time.Duration
+	// Dropped names fields that the job's type no longer has, and without which a job may run. Give
+	// their JSON paths as the status shows them, such as "cents", "payer.iban" or "lines[].price".
+	// Case does not matter. You need it only if the queue cannot tell that a field was dropped on
+	// purpose: when the type goes back to an earlier one, or no consumer ever had the field.
+	// Default: a job with a value in such a field waits for a consumer that knows the field.
+	Dropped []string
 	// Logger receives failed attempts, lost leases and errors of the store. Default: no such log.
 	// Jobs that die, panic or are overdue are in the node's log in any case, without their errors.
 	// After the first eight of a kind in an hour, that log has only the 16th, the 32nd and so on.

@@ -555,6 +555,37 @@ groups:
             from using up their tries. After the repair, resume the queue, and run them with
             `kvctl jobs run -all -failing QUEUE`.
 
+      # Old dead jobs may stay, so it counts those above the lowest number of the last day. A queue
+      # that was not scraped the day before counts from zero.
+      - alert: HessoniteJobsDie
+        expr: >-
+          max by (job, queue) (hessonite_queue_jobs{state="dead"})
+          > min by (job, queue) (min_over_time(hessonite_queue_jobs{state="dead"}[1d]))
+          or max by (job, queue) (hessonite_queue_jobs{state="dead"}) > 0
+          unless on (job, queue) last_over_time(hessonite_queue_jobs{state="dead"}[1d] offset 1d)
+        # Why this long: The hosts are scraped at different times. It ends after a day, or when the
+        # jobs are retried or deleted.
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: Jobs of the queue {{ $labels.queue }} have died. It has {{ $value }} dead in all.
+          description: >-
+            A dead job runs no more. `kvctl jobs list -state dead QUEUE` shows the errors. After the
+            repair, run `kvctl jobs retry -all QUEUE`, or else `kvctl jobs delete -all QUEUE`.
+
+      - alert: HessoniteJobsIncompatible
+        expr: max by (job, queue) (hessonite_queue_incompatible_jobs) > 0
+        # Why this long: A producer may be deployed shortly before its consumers.
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The queue {{ $labels.queue }} has jobs with unknown fields: {{ $value }}.'
+          description: >-
+            They wait, usually after a rollback. `kvctl status` names the fields. Deploy a consumer
+            that knows them. If the jobs may run without them, list them in kvqueue.Options.Dropped.
+
       - alert: HessoniteJobsOverdue
         expr: max by (job, queue) (hessonite_queue_overdue_jobs) > 0
         # Why this long: A call without a context may still return. A queue whose jobs need over an

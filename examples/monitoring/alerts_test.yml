@@ -611,6 +611,48 @@ tests:
         eval_time: 22m
         exp_samples: []
 
+  # A death counts for a day, or until the job is retried. So does one before the first scrape.
+  - interval: 5m
+    input_series:
+      - {series: 'hessonite_queue_jobs{node="a", queue="mails", state="dead"}', values: '7x299 8x12 7x12 9x300'}
+      - {series: 'hessonite_queue_jobs{node="a", queue="sound", state="dead"}', values: '0x625'}
+    promql_expr_test:
+      - expr: 'count by (alertname, queue) (ALERTS{alertstate="firing"})'
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="HessoniteJobsDie", queue="mails"}', value: 1}
+      - expr: 'count by (alertname, queue) (ALERTS{alertstate="firing"})'
+        eval_time: 24h30m
+        exp_samples: []
+      - expr: 'count by (alertname, queue) (ALERTS{alertstate="firing"})'
+        eval_time: 25h30m
+        exp_samples:
+          - {labels: '{alertname="HessoniteJobsDie", queue="mails"}', value: 1}
+      - expr: 'count by (alertname, queue) (ALERTS{alertstate="firing"})'
+        eval_time: 26h30m
+        exp_samples: []
+      - expr: 'count by (alertname, queue) (ALERTS{alertstate="firing"})'
+        eval_time: 50h
+        exp_samples:
+          - {labels: '{alertname="HessoniteJobsDie", queue="mails"}', value: 1}
+      - expr: 'count by (alertname, queue) (ALERTS{alertstate="firing"})'
+        eval_time: 52h
+        exp_samples: []
+
+  # The consumers of pdfs follow their producer after 20 minutes. Those of refunds never do.
+  - interval: 1m
+    input_series:
+      - {series: 'hessonite_queue_incompatible_jobs{node="a", queue="pdfs"}', values: '3x20 0x20'}
+      - {series: 'hessonite_queue_incompatible_jobs{node="a", queue="refunds"}', values: '1x40'}
+    promql_expr_test:
+      - expr: 'count by (alertname, queue) (ALERTS{alertstate="firing"})'
+        eval_time: 19m
+        exp_samples: []
+      - expr: 'count by (alertname, queue) (ALERTS{alertstate="firing"})'
+        eval_time: 31m
+        exp_samples:
+          - {labels: '{alertname="HessoniteJobsIncompatible", queue="refunds"}', value: 1}
+
   # Jobs are due without a consumer. That is no fault in a paused queue, nor if none is due.
   - interval: 1m
     input_series:

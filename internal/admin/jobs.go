@@ -39,6 +39,8 @@ type QueueReport struct {
 	Capped           bool    `json:"capped"`
 	// HeldSchedules counts those that a process has declared within a day, and none declares now.
 	HeldSchedules int `json:"held_schedules,omitempty"`
+	// Incompatible counts the jobs that wait because no running consumer knows one of their fields.
+	Incompatible int `json:"incompatible,omitempty"`
 	// LongestLanes are the few with the most due jobs, the longest first.
 	LongestLanes []LaneReport `json:"longest_lanes,omitempty"`
 }

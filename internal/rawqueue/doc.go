@@ -69,9 +69,13 @@
 //  1. If a consumer at work knows such a field, and lacks none of the job's that this one knows,
 //     the job waits again for about a second. It thus only moves towards consumers that know more.
 //     The worker rests for 100 ms, which bounds the writes that a backlog of such jobs causes.
-//  2. If one deployment has dropped that field and added one that the job lacks, the attempt fails.
+//  2. If an operator has waived the job's unknown fields, the handler gets the job.
+//  3. Unless the queue's history shows that the consumer's type has dropped the field, the job is
+//     incompatible. It waits without using an attempt, and is marked for the status. Its pause grows
+//     with its age, which bounds the writes of a backlog that waits for days.
+//  4. If one deployment has dropped that field and added one that the job lacks, the attempt fails.
 //     The job alone cannot tell a renaming, because it may have waited through several deployments.
-//  3. Otherwise the handler gets the job.
+//  5. Otherwise the handler gets the job.
 //
 // Work refuses no type. Most queues are empty at most times, and a renaming then harms nothing.
 //

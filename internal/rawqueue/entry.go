@@ -41,6 +41,11 @@ type History struct {
 	Finished time.Time     `json:"finished,omitzero"`
 	Coalesce []byte        `json:"coalesce,omitempty"`
 
+	// UnknownFields names the fields for which an incompatible job waits. Waived says that an
+	// operator has let the job run without them. See incompatible.go.
+	UnknownFields string `json:"unknown_fields,omitempty"`
+	Waived        bool   `json:"waived,omitempty"`
+
 	// Errors is read through Setbacks. The text of the last is in Error alone.
 	Errors []Setback `json:"errors,omitempty"`
 	// These are set by Retry: the failed tries up to then, and how often and when it was called.

@@ -73,6 +73,7 @@ const (
 	failing       = "f/"   // then the job's ID
 	died          = "m/d/" // likewise, of a job that has died lately
 	panicked      = "m/p/" // likewise
+	incompatible  = "m/u/" // likewise, of a job that waits because of unknown fields
 	overdue       = "o/"   // then the queue key where the job runs
 	failures      = "n/failed"
 	types         = "n/types" // see Types

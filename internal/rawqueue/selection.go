@@ -98,11 +98,16 @@ func (s Selection) Cancel(tx *kv.Tx, id string, keep time.Duration) error {
 	return s.q.cancel(tx, j, keep)
 }
 
-// RunNow is Queue.RunNow.
+// RunNow is Queue.RunNow for an operator, who also lets an incompatible job run without its unknown
+// fields. That does not hold for a selection of failing jobs: after a rollback, whoever ends their
+// backoff does not mean to drop their fields.
 func (s Selection) RunNow(tx *kv.Tx, id string, _ time.Duration) error {
 	j, err := s.only(s.q.findWaiting(tx, id))
 	if err != nil {
 		return err
+	}
+	if j.State() == IsWaiting && j.UnknownFields != "" && !s.f.Failing {
+		return s.q.waiveFields(tx, j)
 	}
 	return s.q.runNow(tx, j)
 }

@@ -17,13 +17,14 @@ type Verdict int
 
 // The verdicts.
 const (
-	Finished Verdict = iota
-	Failed           // the job waits for its next try
-	Fatal            // the try has failed, and the job is dead
-	Lost             // counts against MaxLosses
-	Released         // by an orderly stop, or before it began; counts against nothing
-	Snoozed          // the job waits for Pause; counts against nothing
-	Deferred         // the store is full or overloaded: the job waits for Pause, and stays as it is
+	Finished     Verdict = iota
+	Failed               // the job waits for its next try
+	Fatal                // the try has failed, and the job is dead
+	Lost                 // counts against MaxLosses
+	Released             // by an orderly stop, or before it began; counts against nothing
+	Snoozed              // the job waits for Pause; counts against nothing
+	Deferred             // the store is full or overloaded: the job waits for Pause, and stays as it is
+	Incompatible         // the job has fields that no consumer knows: it waits for Pause, and is marked
 )
 
 // MaxLosses is how many lost leases in a row kill a job. The job itself may be what ends its hosts.
@@ -35,6 +36,7 @@ type Outcome struct {
 	Error           string
 	Pause           time.Duration // before the next try
 	Lease, Remember time.Duration
+	UnknownFields   []string // of a job that is Incompatible
 	// These are for the record of a job that is Finished. There is none if Keep is zero.
 	Keep    time.Duration
 	Started time.Time
@@ -43,7 +45,8 @@ type Outcome struct {
 // Grows reports whether the outcome makes its job larger. A full store refuses that, and takes
 // Deferred instead.
 func (o Outcome) Grows() bool {
-	return o.Verdict == Failed || o.Verdict == Fatal || o.Verdict == Snoozed
+	return o.Verdict == Failed || o.Verdict == Fatal || o.Verdict == Snoozed ||
+		o.Verdict == Incompatible
 }
 
 // Settle takes a running job to where its outcome says: away, back to waiting, or to the dead. It
@@ -75,9 +78,14 @@ func (q Queue) Settle(tx *kv.Tx, qkey string, o Outcome) (State, error) {
 		j.noteError(o.Error, 1, o.Verdict == Fatal, now)
 		tx.Add(q.Key(failures), 1)
 		q.markFailing(tx, j)
+		q.unmarkIncompatible(tx, &j)
 	case Snoozed:
 		j.Lost, j.Snoozed = 0, true
 		due, s = now.Add(o.Pause), ordinary
+		q.unmarkIncompatible(tx, &j)
+	case Incompatible:
+		due, s = now.Add(o.Pause), ordinary
+		q.markIncompatible(tx, &j, o.UnknownFields, o.Pause)
 	case Deferred:
 		due = now.Add(o.Pause)
 	case Lost:
@@ -155,7 +163,7 @@ func (q Queue) FinishCancelled(tx *kv.Tx, j Job, o Outcome) (bool, error) {
 // EndsSimply reports whether EndSimply does all that Finished needs for a running job, if it
 // leaves no record.
 func (j Job) EndsSimply() bool {
-	return j.Failed+len(j.Unique)+len(j.Coalesce)+len(j.Schedule) == 0
+	return j.Failed+len(j.Unique)+len(j.Coalesce)+len(j.Schedule)+len(j.UnknownFields) == 0
 }
 
 // EndSimply removes a running job without reading it. No other claim has its key.

@@ -26,7 +26,7 @@ type Stats struct {
 	Failures, Losses                         int64
 	Failing, Overdue                         int
 	Capped, Paused                           bool
-	HeldSchedules                            int
+	HeldSchedules, Incompatible              int
 }
 
 // figures reads one figure after the other, up to the first error.
@@ -162,6 +162,7 @@ func troubleSteps() []step {
 		func(f *figures) { f.count(&f.Consumers, Consumers) },
 		func(f *figures) { f.count(&f.Failing, failing) },
 		func(f *figures) { f.count(&f.Overdue, overdue) },
+		func(f *figures) { f.count(&f.Incompatible, incompatible) },
 		(*figures).readCounters,
 	}
 	for _, line := range TimeOrdered {
@@ -270,6 +271,7 @@ func (s *Stats) add(part Stats) {
 	s.Losses += part.Losses
 	s.Failing += part.Failing
 	s.Overdue += part.Overdue
+	s.Incompatible += part.Incompatible
 	s.Capped = s.Capped || part.Capped || max(s.Due, s.Scheduled, s.Running, s.Dead) == MaxCount
 	s.Paused = s.Paused || part.Paused
 }

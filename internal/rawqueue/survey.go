@@ -56,6 +56,7 @@ type Trouble struct {
 	Died, Panicked int
 	Stall          Stall    // it counts only after ConfirmStall
 	Held           []Series // see latelyHeld
+	UnknownFields  string   // for which one of the incompatible jobs waits
 }
 
 // lanesTimeout keeps a queue with very many lanes from hiding its other trouble, or that of others.
@@ -81,6 +82,7 @@ func (q Queue) Trouble(ctx context.Context, n *kv.Node) (Trouble, error) {
 			return true
 		}, kv.Limit(sample))
 	}
+	unknown := f.unknownFields()
 	var deaths, panics int
 	f.count(&panics, panicked)
 	f.count(&deaths, died)
@@ -97,5 +99,5 @@ func (q Queue) Trouble(ctx context.Context, n *kv.Node) (Trouble, error) {
 	f.walkLanes(0)
 	f.ctx, f.err = ctx, nil // what it has seen by then is true
 	stall := f.findStall()
-	return Trouble{q, f.Stats, most, min(deaths, f.Dead), panics, stall, held}, f.err
+	return Trouble{q, f.Stats, most, min(deaths, f.Dead), panics, stall, held, unknown}, f.err
 }

@@ -77,6 +77,30 @@ func (all *Types) start(t jsonvalue.Type) {
 	all.Start(t, nil) // no job was looked at, so the next deployment may build on a doubted type
 }
 
+// Dropped reports whether a type has dropped a field on purpose: a consumer had started with the
+// field before any started with this type. A type that has only added fields to an earlier one is
+// as old as that one, so a hotfix on top of a rollback drops nothing.
+func (all Types) Dropped(t jsonvalue.Type, path string) bool {
+	place := slices.IndexFunc(all.Types, func(known jsonvalue.Type) bool {
+		return known.Hash == t.Hash
+	})
+	if place < 0 {
+		return false
+	}
+	origin := place
+	isAncestor := map[int]bool{place: true}
+	for i := place; i >= 0; i-- {
+		if !isAncestor[i] {
+			continue
+		}
+		origin = i
+		for _, before := range all.Types[i].Follows {
+			isAncestor[before] = true
+		}
+	}
+	return jsonvalue.History{Types: all.Types[:origin]}.Knows(path)
+}
+
 // FieldsOf returns the fields of the type with a TypeID, or nil.
 func (all Types) FieldsOf(id string) jsonvalue.Fields {
 	for _, t := range all.Types {

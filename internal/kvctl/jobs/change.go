@@ -30,7 +30,9 @@ func SteeringCommands() []console.Command {
 		jobChangeCommand(jobChange{admin.RunNow, "waiting job", rawqueue.IsWaiting},
 			console.Command{
 				Name: "jobs run", Summary: "run waiting jobs now",
-				About: "A periodic job that is not due gets an extra run." + sparesPeriodic,
+				About: "A job that waits because no consumer knows one of its fields runs without that\n" +
+					"field, unless you give -failing.\n" +
+					"A periodic job that is not due gets an extra run." + sparesPeriodic,
 			}),
 		jobChangeCommand(jobChange{admin.Cancel, "job", 0}, console.Command{
 			Name: "jobs cancel", Summary: "remove jobs in any state",

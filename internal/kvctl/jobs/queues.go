@@ -73,6 +73,10 @@ func queuesText(all []admin.QueueReport) string {
 			notes += fmt.Sprintf("\nSchedules of %s that are held, because no running process "+
 				"declares them: %d\n", console.Escape(q.Name), q.HeldSchedules)
 		}
+		if q.Incompatible > 0 {
+			notes += fmt.Sprintf("\nJobs of %s that wait, because no running consumer knows "+
+				"their fields: %s\n", console.Escape(q.Name), count(q.Incompatible))
+		}
 		if q.Paused {
 			q.Name += " (paused)"
 		}

@@ -64,7 +64,7 @@ func Queue(ctx context.Context, n *kv.Node, q rawqueue.Queue) (admin.QueueReport
 	report := admin.QueueReport{Name: q.Name(), Due: s.Due, Scheduled: s.Scheduled,
 		Running: s.Running, Failing: s.Failing, Overdue: s.Overdue, Dead: s.Dead,
 		Consumers: s.Consumers, OldestDueSeconds: s.OldestDue.Seconds(), Paused: s.Paused,
-		Capped: s.Capped, HeldSchedules: s.HeldSchedules}
+		Capped: s.Capped, HeldSchedules: s.HeldSchedules, Incompatible: s.Incompatible}
 	sorted := slices.SortedFunc(maps.Keys(lanes), func(a, b rawqueue.Lane) int {
 		return cmp.Or(lanes[b]-lanes[a], cmp.Compare(a, b))
 	})

@@ -129,6 +129,7 @@ func faultsOfServices() map[string]func(*reportBuilder) {
 	return map[string]func(b){
 		"jobs_dead":          queue(rawqueue.Trouble{Died: 1}),
 		"jobs_failing":       queue(rawqueue.Trouble{Tries: triesToWorry}),
+		"jobs_incompatible":  queue(rawqueue.Trouble{Incompatible: 1, UnknownFields: "cents"}),
 		"jobs_overdue":       queue(rawqueue.Trouble{Overdue: 1}),
 		"jobs_panicked":      queue(rawqueue.Trouble{Panicked: 1}),
 		"queue_paused":       queue(rawqueue.Trouble{Paused: true}),

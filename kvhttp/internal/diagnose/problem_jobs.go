@@ -154,6 +154,16 @@ func (c *reportBuilder) checkQueues() {
 					"needs that long, set a longer Timeout. To see the running jobs:").
 				run("jobs list -state running", arg)
 		}
+		if t.Incompatible > 0 {
+			c.problem(report.VerdictWatch, "jobs_incompatible").
+				says("The queue %s has %s with fields that no running consumer knows, such as %q.",
+					name, words.Count(t.Incompatible, "waiting job"), t.UnknownFields).
+				advises("Deploy a consumer that knows the fields, and the jobs run within five "+
+					"minutes. If they may run without the fields, list those in "+
+					"kvqueue.Options.Dropped, or give the jobs' IDs to kvctl jobs run. To see "+
+					"what waits:").
+				run("jobs list -state waiting -limit 10", arg)
+		}
 		if len(t.Held) > 0 {
 			c.tellHeld(name, t.Held)
 		}

@@ -102,6 +102,7 @@ var gists = map[string]string{
 	"jobs_dead":          "jobs have died",
 	"jobs_panicked":      "a job has panicked",
 	"jobs_overdue":       "jobs hang",
+	"jobs_incompatible":  "jobs have unknown fields",
 	"schedule_held":      "a schedule is held",
 	"queue_paused":       "a queue is paused",
 	"queue_unserved":     "a queue has no consumer",
