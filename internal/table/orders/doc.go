@@ -1,5 +1,6 @@
 // Package orders does for kvctl what needs the Go types of a table. It edits or deletes one record,
-// previews a deletion, and reviews the records that an import or a rewind is about to write.
+// previews a deletion, tries and writes the batches of `kvctl sql`, and reviews the records that an
+// import or a rewind is about to write.
 //
 // kvctl stores an order or a question among the table's keys. The sweeper of package deploy then
 // calls [ServeOrders] and [ServeReviews], which store the answer.

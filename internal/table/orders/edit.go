@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json/jsontext"
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -45,7 +46,17 @@ func (o *recordOrder) edit(ctx context.Context) (err error) {
 		if err := o.checkExpiry(old, v, tx.Now()); err != nil {
 			return err
 		}
-		return table.NamingRecords(o.table.Put(tx, v, true))
+		if err := o.table.Put(tx, v, true); err != nil {
+			return table.NamingRecords(err)
+		}
+		stored, err := o.table.Read(tx, o.id, new(format.Record))
+		if err != nil {
+			return err
+		}
+		if stored != nil { // it may have expired just now
+			o.answer(tx, format.Answer{Stored: stored.Digest()})
+		}
+		return nil
 	})
 	if err != nil {
 		return err
@@ -54,7 +65,8 @@ func (o *recordOrder) edit(ctx context.Context) (err error) {
 	return nil
 }
 
-// checkExpiry keeps an edit from deleting its record, as a slip in a year would.
+// checkExpiry keeps an edit from deleting its record, as a slip in a year would. old is nil for an
+// insertion.
 func (o *recordOrder) checkExpiry(old *format.Record, v any, now time.Time) error {
 	if o.table.Options.Expires == nil {
 		return nil
@@ -64,11 +76,14 @@ func (o *recordOrder) checkExpiry(old *format.Record, v any, now time.Time) erro
 		return nil
 	}
 	when := expires.UTC().Format(time.RFC3339)
+	if old == nil && !expires.After(now) {
+		return fmt.Errorf("the record would expire at %s, which is past; leave it out", when)
+	}
 	if !expires.After(now) {
 		return fmt.Errorf("the record would expire at %s, which is past; to delete it, use "+
 			"`kvctl record delete`", when)
 	}
-	if o.Shorten {
+	if o.Shorten || old == nil {
 		return nil
 	}
 	if old.Expires.IsZero() {
@@ -102,6 +117,23 @@ func decodeEdit(t *table.Table, old *format.Record, text []byte) (any, error) {
 		return v, checkEffects(t, old.Version, before, after, v)
 	}
 	return v, checkFields(t, old.ID, before, after, v)
+}
+
+// decodeInsertion returns the value of a new record's text, and fails if a part of it would be
+// lost. version is the one for which the text was written.
+func decodeInsertion(t *table.Table, version int, text []byte) (any, error) {
+	if version != t.Options.Version {
+		return nil, fmt.Errorf("%w: the text is for version %d, and the program has version %d",
+			table.ErrSchema, version, t.Options.Version)
+	}
+	if t.Options.Codec != nil {
+		return nil, errors.New("the table has a Codec, so only its program can insert records")
+	}
+	v, err := t.DecodeData(text)
+	if err != nil {
+		return nil, fmt.Errorf("%w: it cannot decode the text: %w", table.ErrSchema, err)
+	}
+	return v, checkFields(t, t.ID(v).Text, []byte("{}"), minimalJSON(text), v)
 }
 
 // minimalJSON takes out white space and needless escapes, so that equal values have equal bytes.

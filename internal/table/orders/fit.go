@@ -18,7 +18,7 @@ import (
 // tables returns the tables in which the order may write, by their names.
 func (o *recordOrder) tables() map[string]*table.Table {
 	all := map[string]*table.Table{}
-	if o.Action != format.Edit {
+	if o.Deletes() {
 		all = cascade.CascadesInto(o.table)
 	}
 	all[o.table.Name] = o.table
@@ -34,7 +34,10 @@ func (o *recordOrder) knowsAll(ctx context.Context) bool {
 		if err != nil || lacksIndex(t, s) {
 			return false
 		}
-		if o.Action == format.Edit { // the new value may call for another expiry
+		if o.id.IsZero() { // the order inserts
+			return true
+		}
+		if !o.Deletes() { // the new value may call for another expiry
 			rec, err := o.record(r)
 			return err != nil || rec.Expires.IsZero() || t.Options.Expires != nil
 		}

@@ -3,6 +3,7 @@ package orders
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -26,6 +27,10 @@ type preview struct {
 	room              int // for more of those
 	// levels has the deleted records, in the order in which they were found.
 	levels []previewLevel
+	// refusals has one for each record that a child protects.
+	refusals []format.RowRefusal
+	// maxRefusals is after how many of those the walk ends.
+	maxRefusals int
 }
 
 // walk finds the records that the deletion would delete or detach.
@@ -73,7 +78,7 @@ func (p *preview) followCascades(ctx context.Context) error {
 	return nil
 }
 
-// findOthers finds the children that would be detached, and fails at one that protects its parent.
+// findOthers finds the children that would be detached, and those that protect their parents.
 // The cascade must be complete, because a child that goes too does neither.
 func (p *preview) findOthers(ctx context.Context) error {
 	for _, level := range p.levels {
@@ -81,12 +86,22 @@ func (p *preview) findOthers(ctx context.Context) error {
 			if l.Cascades() {
 				continue
 			}
+			protected := map[string]bool{}
 			visit := func(child cascade.RecordID, h table.Hit) error {
 				if l.Detaches() {
 					return p.add(p.detached, child)
 				}
 				parent, _ := format.ParsePlace(h.Place)
-				return l.Refusal(table.Key{Text: parent})
+				if !protected[parent] {
+					protected[parent] = true
+					p.refusals = append(p.refusals, format.RowRefusal{Row: -1,
+						Why: fmt.Sprintf("%.2000v", l.Refusal(table.Key{Text: parent}))})
+				}
+				p.room--
+				if len(p.refusals) == p.maxRefusals || p.room < 0 {
+					return errCapped
+				}
+				return nil
 			}
 			if err := p.eachChild(ctx, l, level.ids, visit); err != nil {
 				return err
@@ -178,14 +193,34 @@ type previewLevel struct {
 func PreviewDeletion(
 	ctx context.Context, n *kv.Node, t *table.Table, id table.Key, limit int,
 ) format.Answer {
+	a := previewMany(ctx, n, t, []table.Key{id}, limit)
+	if a.Refused != nil {
+		return format.Answer{Refusal: a.Refused[0].Why}
+	}
+	return a
+}
+
+// previewMany is PreviewDeletion for one or more records that go together. The records that others
+// protect are in Answer.Refused.
+func previewMany(
+	ctx context.Context, n *kv.Node, t *table.Table, ids []table.Key, limit int,
+) (a format.Answer) {
 	p := &preview{
-		n:        n,
-		room:     limit - 1,
-		levels:   []previewLevel{{table: t, ids: []table.Key{id}}},
-		deleted:  map[cascade.RecordID]bool{{Table: t.Name, ID: id.Text}: true},
-		detached: map[cascade.RecordID]bool{},
+		n:           n,
+		room:        max(limit-len(ids), 0),
+		levels:      []previewLevel{{table: t, ids: ids}},
+		deleted:     map[cascade.RecordID]bool{},
+		detached:    map[cascade.RecordID]bool{},
+		maxRefusals: len(ids),
+	}
+	for _, id := range ids {
+		p.deleted[cascade.RecordID{Table: t.Name, ID: id.Text}] = true
 	}
 	err := p.walk(ctx)
+	if p.refusals != nil {
+		a.Refused = p.refusals
+		return a
+	}
 	capped := errors.Is(err, errCapped)
 	if err != nil && !capped {
 		return refusingAnswer(err)
