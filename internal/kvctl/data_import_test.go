@@ -156,7 +156,7 @@ func TestAnImportNamesABadLineAndGoesOn(t *testing.T) {
 		d.write("f", head+`{"key":"b","value":"3"}`)
 		d.prints("import -skip 4 f", "Imported: 1\n")
 		d.kvctl("import -skip 9 f", 1, "only 5 entries")
-		d.kvctl("import -overwrite -add-prefix p/ f", 0)
+		d.kvctl("import -yes -overwrite -add-prefix p/ f", 0)
 		d.prints("scan", "a\t1\nb\t3\np/\t\"\"\np/a\t2\np/b\t3\n")
 
 		d.kvctl("import -", 4, "has no entries")

@@ -88,9 +88,9 @@ func TestARecordIsCorrectedWithItsIndexes(t *testing.T) {
 		}
 		for line, says := range map[string]string{
 			value("1", "x", "1") + " -if-version " + seen: "is at version",
-			value("1", "2@red", "31"):                     "taken back",
-			value("1", "x", "1.5"):                        "taken back",
-			value("7", "x", "31"):                         `lacks "1"`,
+			value("1", "2@red", "31"):                     `index "email"`,
+			value("1", "x", "1.5"):                        "cannot decode",
+			value("7", "x", "31"):                         "an ID cannot change",
 			"{":                                           "no valid JSON",
 		} {
 			d.kvctl(set+line, 1, says)
@@ -142,7 +142,7 @@ func TestADeletedTenantComesBack(t *testing.T) {
 			return s.Put(tx, person{"red", "1", "x", 1})
 		}))
 		d.kvctl("import red.jsonl", 4, "-overwrite would replace kvtable/staff/r/red#1#")
-		d.kvctl("import -overwrite red.jsonl", 0, "Imported: 603")
+		d.kvctl("import -yes -overwrite red.jsonl", 0, "Imported: 603")
 		d.sound(n, s, 602)
 	})
 }
@@ -223,11 +223,16 @@ func TestSumsAndPartitionsStayRight(t *testing.T) {
 			d.kvctl("set -record "+key+" "+value, 0)
 			d.prints("get -record "+key, value+"\n")
 			d.kvctl("set -record "+key+` {"Team":"red","ID":"1","Email":"2@red","Age":1}`, 1,
-				"taken back")
+				`index "email"`)
 		}
 		both(3, 100, 1)
 		d.kvctl("delete -record kvtable/parted/r/red#1#", 1, "in braces")
-		d.kvctl("import -overwrite red.jsonl", 0, "Imported: 6")
+		d.kvctl("import -overwrite red.jsonl", 1, "-overwrite replaces: 2.",
+			"kvtable/parted/r/{red#}1#", "nothing was changed")
+		d.typing(strings.NewReader(d.content("red.jsonl")), "import -overwrite -", 1, "give -yes")
+		both(3, 100, 1)
+		d.typing(strings.NewReader("yes\n"), "import -overwrite red.jsonl", 0, "Imported: 6")
+		d.kvctl("import -overwrite red.jsonl", 0, "Imported: 6") // nothing differs any more
 		both(3, 90, 1)
 		d.prints("delete -yes -record -prefix kvtable/*/r/red#", "6\n")
 		both(0, 0, 1)
@@ -320,8 +325,8 @@ func TestRecordsThatWouldHarmTheirTableAreRefused(t *testing.T) {
 		d.hire(n, s, "red", 2)
 		want(0, "export -out staff.jsonl kvtable/staff/r/", "")
 		const set = "set -record kvtable/staff/r/red#1# "
-		want(1, set+`{"Team":"red","ID":"7","Email":"x","Age":1}`, "taken back")
-		want(1, set+`{"Team":"red","ID":"1","Email":"x","Age":"old"}`, "another JSON type")
+		want(1, set+`{"Team":"red","ID":"7","Email":"x","Age":1}`, "an ID cannot change")
+		want(1, set+`{"Team":"red","ID":"1","Email":"x","Age":"old"}`, "cannot decode")
 
 		// Since the export, the table has got a unique index, and another record has the key.
 		want(0, "delete -record kvtable/staff/r/red#1#", "")

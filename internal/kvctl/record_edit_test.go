@@ -4,6 +4,7 @@ package kvctl
 
 import (
 	"encoding/json"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -24,7 +25,17 @@ func (d *desk) edits(record, text string, status int, says ...string) string {
 	if d.env["TMPDIR"] == "" {
 		d.env["TMPDIR"] = d.TempDir()
 	}
-	return d.typing(strings.NewReader(text), "record edit -file - "+record, status, says...)
+	return d.typing(strings.NewReader(text), "record edit -file - "+record+d.ifUnchanged(record),
+		status, says...)
+}
+
+// ifUnchanged returns the flag with which a script names the present version of a record.
+func (d *desk) ifUnchanged(record string) string {
+	var out strings.Builder
+	args := strings.Fields("record get -long " + record)
+	runLine(d.Context(), d.console(nil, &out, io.Discard), args)
+	version, _, _ := strings.Cut(out.String(), "\t")
+	return " -if-version " + version
 }
 
 // keptText returns what the file has that an output names. Only its owner may be able to read that.
@@ -217,10 +228,40 @@ func TestSetAsksAboutAFieldThatTheTypeLacks(t *testing.T) {
 		d.hire(n, d.staff(n, "staff", "email"), "red", 1)
 		const set = `set -record kvtable/staff/r/red#0# {"Team":"red","ID":"0","Email":"a","Age":1`
 		d.kvctl(set+`,"Mail":"b"}`, 1, "misspelt? Mail.", "nothing was changed")
-		d.kvctl(set+`,"Mail":"b"} -yes`, 0)
-		d.kvctl(set+`,"Mail":"c"}`, 0)
+		d.kvctl(set+`,"Mail":"b"} -yes`, 1, "its type lacks these fields")
 
 		d.things(n, map[string]kvtable.Key{"a": kvtable.K("a")}) // no type is known
 		d.kvctl(`set -record kvtable/things/r/a# {"Name":"a","Size":1}`, 1, "misspelt? Size.")
+	})
+}
+
+func TestAnEditFromAFileShowsWhatItWouldUndo(t *testing.T) {
+	alone(t, func(d *desk, n *kv.Node) {
+		s := d.staff(n, "staff")
+		d.write("old.json", `{"Team":"red","ID":"0","Email":"new","Age":30}`)
+		d.put(n, s, person{"red", "0", "old", 31})
+		const edit = "record edit -file old.json staff red 0"
+		d.kvctl(edit, 1, "Age: from 31 to 30", `Email: from "old" to "new"`, "nothing was changed")
+		d.kvctl("record get staff red 0", 0, `"Age":31`)
+		d.typing(strings.NewReader("yes\n"), edit, 0, "Changed")
+	})
+}
+
+func TestSetHasTheServiceCheckARecord(t *testing.T) {
+	atDesk(t, kvtest.NewGroup, 2, func(d *desk, c *kvtest.Cluster) {
+		service := 1 - c.Primary()
+		d.env["KVCTL_ADDR"] = "http://" + kvtest.ID(c.Primary())
+		d.hire(c.Node(service), d.staff(c.Node(service), "staff"), "red", 1)
+		const set = `set -record kvtable/staff/r/red#0# {"Team":"red","ID":"0","Email":"a","Age":`
+		d.kvctl(set+"1.5}", 1, "cannot decode", "nothing was changed")
+
+		// While the service is down, kvctl writes by itself, and checks what it can.
+		c.Kill(service)
+		d.kvctl(set+"2}", 1, "No running program", "nothing was changed")
+		d.kvctl(set+`"old"} -yes`, 1, "another JSON type")
+		d.kvctl(strings.Replace(set, `"0"`, `"7"`, 1)+"2} -yes", 1, `lacks "0"`)
+		d.kvctl(set+"2} -yes", 0)
+		d.kvctl("record get staff red 0", 0, `"Age":2`)
+		d.hasNoOrders()
 	})
 }

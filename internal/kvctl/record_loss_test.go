@@ -73,6 +73,7 @@ func TestAnEditOfAnExpiry(t *testing.T) {
 			d.Helper()
 			d.write("ann.json", fmt.Sprintf(`{"ID":"ann","Until":"%04d-01-01T00:00:00Z","Note":""}`,
 				year))
+			flags += d.ifUnchanged("plans ann")
 			d.kvctl("record edit -file ann.json plans ann"+flags, status, says...)
 		}
 		lasts := func(year int) {
@@ -89,7 +90,8 @@ func TestAnEditOfAnExpiry(t *testing.T) {
 		edit(2031, "", 0)
 		edit(2029, "", 1, "in place of 2031-01-01")
 		lasts(2031)
-		d.typing(strings.NewReader("yes\n"), "record edit -file ann.json plans ann", 0, "Changed")
+		d.typing(strings.NewReader("yes\nyes\n"), "record edit -file ann.json plans ann", 0,
+			"Changed")
 		lasts(2029)
 		edit(1, "", 0)
 
@@ -98,7 +100,7 @@ func TestAnEditOfAnExpiry(t *testing.T) {
 		later := time.Now().Add(24 * time.Hour).Truncate(time.Second)
 		d.must(n.Set(d.Context(), []byte(key), []byte("1 0 $ "+text+`"a"}`), kv.ExpireAt(later)))
 		d.write("ann.json", text+`"b"}`)
-		d.kvctl("record edit -file ann.json plans ann", 0, "Changed")
+		d.kvctl("record edit -file ann.json plans ann"+d.ifUnchanged("plans ann"), 0, "Changed")
 		it, err := n.Lookup(d.Context(), []byte(key))
 		if err != nil || !it.ExpiresAt.Equal(later) {
 			d.Fatalf("got the expiry %v, %v; want %v", it.ExpiresAt, err, later)

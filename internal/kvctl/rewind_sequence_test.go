@@ -58,7 +58,7 @@ func TestNoRewindOrImportLowersASequence(t *testing.T) {
 	for i, line := range []string{
 		"rewind -yes monday -tenant zoë", "rewind -yes monday" + tables,
 		"rewind -yes monday -prefix kvtable/", "rewind -yes monday -tenant zoë" + tables,
-		"import -overwrite all", "import all", "import -raw -yes -overwrite all",
+		"import -yes -overwrite all", "import all", "import -raw -yes -overwrite all",
 	} {
 		t.Run(line, func(t *testing.T) {
 			alone(t, func(d *desk, n *kv.Node) {

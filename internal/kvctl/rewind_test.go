@@ -413,13 +413,13 @@ func TestImportOfAnEditedExport(t *testing.T) {
 
 		edit(`Age\":30`, `Age\":3`, `Email\":\"1@red`, `Email\":\"0@red`,
 			`Email\":\"2@red\"`, `Email\":2`, `ID\":\"3`, `ID\":\"7`)
-		d.kvctl("import -overwrite edited", 4, "Imported: 2", "cannot decode it", "another ID",
+		d.kvctl("import -yes -overwrite edited", 4, "Imported: 2", "cannot decode it", "another ID",
 			"unique index")
 		d.adds(n, ages, 5, 96)
 		d.sound(n, s, 5)
 
 		// The service is stopped, and its table has the indexes of the export.
-		for _, line := range []string{"import -overwrite edited", "import -raw -yes edited"} {
+		for _, line := range []string{"import -yes -overwrite edited", "import -raw -yes edited"} {
 			edit(`Age\":30`, `Age\":3`)
 			n = d.elsewhere()
 			if !strings.Contains(line, "-raw") {

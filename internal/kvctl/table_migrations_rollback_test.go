@@ -200,7 +200,7 @@ func TestAFenceRefusesMarkedRecordsAndTravelsWithAnExport(t *testing.T) {
 		d.kvctl("export -out fenced", 0)
 
 		const rewind = "rewind -yes -table balances monday"
-		for _, line := range []string{"import -overwrite marked", rewind} {
+		for _, line := range []string{"import -yes -overwrite marked", rewind} {
 			d.kvctl(line, 4, "the record is not migrated", "kvctl migration unfence balances bonus")
 			d.hasBalances(n, "map[30:10 61:1]")
 		}
@@ -256,8 +256,8 @@ func TestAnOutdatedPassTakesNoRecordsThatAreMigrated(t *testing.T) {
 		last := base64.StdEncoding.EncodeToString([]byte("!a9#"))
 		d.must(n.Set(d.Context(), []byte("kvtable/balances/g/begun"),
 			[]byte(`[{"name":"bonus","outdated":true,"last":"`+last+`"}]`)))
-		d.kvctl("import -overwrite after", 4, "and is done in the source")
-		d.kvctl("import -overwrite before", 0)
+		d.kvctl("import -yes -overwrite after", 4, "and is done in the source")
+		d.kvctl("import -yes -overwrite before", 0)
 		d.payBonus(n)
 		d.hasBalances(n, "map[30:10]")
 	})
@@ -319,7 +319,7 @@ func TestRecordsThatComeBackGetTheExpiriesOfTheService(t *testing.T) {
 		lives(30 * day)
 		d.kvctl("export -out short.jsonl", 0)
 		for _, line := range []string{"rewind -yes -table balances long",
-			"import -overwrite long.jsonl"} {
+			"import -yes -overwrite long.jsonl"} {
 			if out := d.kvctl(line, 0); strings.Contains(out, "Expires.") {
 				d.Errorf("%s compares the versions:\n%s", line, out)
 			}
@@ -327,7 +327,7 @@ func TestRecordsThatComeBackGetTheExpiriesOfTheService(t *testing.T) {
 		}
 
 		release(3, 60*day)
-		d.kvctl("import -overwrite short.jsonl", 0)
+		d.kvctl("import -yes -overwrite short.jsonl", 0)
 		lives(60 * day)
 
 		// The records keep their version in another cluster, so only a higher one shortens them.

@@ -131,7 +131,7 @@ func TestAnImportWithOtherMigrationsIsRefused(t *testing.T) {
 		d.kvctl("import -yes -overwrite before", 4, "Left out: 10",
 			"bonus is done in the cluster, and has not run in the source", "-other-migrations")
 		d.hasBalances(n, "map[30:10]")
-		d.kvctl("import -overwrite -other-migrations before", 0)
+		d.kvctl("import -yes -overwrite -other-migrations before", 0)
 		d.hasBalances(n, "map[0:10]")
 
 		n = d.elsewhere()
@@ -270,7 +270,7 @@ func TestRecordsWithOtherMigrationsAreNotMigratedTwice(t *testing.T) {
 	testkit.Slow(t)
 	afterBonus(t, func(d *desk, n *kv.Node) {
 		for _, line := range []string{"rewind -yes -table balances tuesday",
-			"import -overwrite after"} {
+			"import -yes -overwrite after"} {
 			d.kvctl("delete -yes -prefix kvtable/balances/", 0)
 			d.must(n.Transact(d.Context(),
 				func(tx *kv.Tx) error { return balances().Put(tx, balance{ID: 1}) }))
@@ -325,7 +325,7 @@ func TestEachExportOfAFileHasItsOwnMigrations(t *testing.T) {
 		before, after := d.textOf("before"), d.textOf("after")
 		for _, joined := range []string{after + before, before + after} {
 			n := d.elsewhere()
-			d.typing(strings.NewReader(joined), "import -overwrite -", 4, "Left out: 10")
+			d.typing(strings.NewReader(joined), "import -yes -overwrite -", 4, "Left out: 10")
 			d.payBonus(n)
 			d.hasBalances(n, "map[30:10]")
 		}

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hessonite/kv/internal/kvctl/client"
 	"github.com/hessonite/kv/internal/kvctl/console"
 	"github.com/hessonite/kv/internal/table/format"
 )
@@ -43,11 +42,11 @@ func deleteRecord(ctx context.Context, c *console.Console, args []string) error 
 	if err != nil {
 		return err
 	}
-	d, err := client.ConnectData(ctx, c)
+	orders, err := ConnectOrders(ctx, c, r.table)
 	if err != nil {
 		return err
 	}
-	preview, err := sendOrder(ctx, c, d, r, format.Order{Action: format.Preview})
+	preview, err := orders.sendFor(ctx, r.Record, format.Order{Action: format.Preview})
 	if err != nil {
 		return err
 	}
@@ -57,7 +56,7 @@ func deleteRecord(ctx context.Context, c *console.Console, args []string) error 
 	if err := c.Confirm(ctx, describeDeletion(r, preview)...); err != nil {
 		return err
 	}
-	answer, err := sendOrder(ctx, c, d, r, format.Order{Action: format.Delete})
+	answer, err := orders.sendFor(ctx, r.Record, format.Order{Action: format.Delete})
 	if err != nil {
 		return err
 	}
@@ -70,20 +69,21 @@ func deleteRecord(ctx context.Context, c *console.Console, args []string) error 
 
 // describeDeletion returns what the operator reads before a record and its cascade go.
 func describeDeletion(r *foundRecord, preview format.Answer) []string {
-	value := showValue(r.Data)
-	if short := fmt.Sprintf("%.300s", value); short != value {
-		value = short + "…"
-	}
-	text := []string{fmt.Sprintf("This deletes %s:", r), "  " + value}
+	text := []string{fmt.Sprintf("This deletes %s:", r), "  " + Shorten(showValue(r.Data), 300)}
 	if e := preview.Effects; len(e) == 1 && e[0].Deleted == 1 && e[0].Detached == 0 {
 		return append(text, "No other record refers to it.")
 	}
+	return append(text, DescribeCascade(preview.Effects, preview.Capped)...)
+}
+
+// DescribeCascade returns the paragraphs that count a deletion's records by table.
+func DescribeCascade(effects []format.Effect, capped bool) (text []string) {
 	rows := [][]string{{"TABLE", "DELETED", "DETACHED"}}
 	detaches := false
-	for _, e := range preview.Effects {
+	for _, e := range effects {
 		deleted := strconv.Itoa(e.Deleted)
 		detached := ""
-		if preview.Capped {
+		if capped {
 			deleted = "at least " + deleted
 		}
 		if e.Detached > 0 {
@@ -99,7 +99,7 @@ func describeDeletion(r *foundRecord, preview format.Answer) []string {
 	if detaches {
 		text = append(text, "A detached record stays, and loses its reference.")
 	}
-	if preview.Capped {
+	if capped {
 		text = append(text, "The cascade is too large to count. It may also detach more records.")
 	}
 	return text

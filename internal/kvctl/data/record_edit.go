@@ -14,7 +14,6 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/jsonvalue"
-	"github.com/hessonite/kv/internal/kvctl/client"
 	"github.com/hessonite/kv/internal/kvctl/console"
 	"github.com/hessonite/kv/internal/kvctl/source"
 	"github.com/hessonite/kv/internal/table/format"
@@ -35,7 +34,8 @@ record needs Upgrade, write the text for its old version.
 kvctl asks before it erases a field, sets one to null, rounds a number, or lets
 the record expire earlier.
 
-A file may be older than the record. To be safe, give -if-version with what
+A file may be older than the record, so kvctl shows the fields that it changes,
+and asks. In a script, give -if-version with the version that
 ` + "`kvctl record get -long`" + ` has shown.` + aboutOrders + aboutParts,
 		Examples: `kvctl record edit subscribers acme 1603
 kvctl record edit -file ann.json users red ann`,
@@ -123,6 +123,9 @@ func (j *recordEditJob) edit(ctx context.Context, c *console.Console, name recor
 	if lost, added := compareFields(before, after); lost != nil {
 		doubts = append(doubts, describeFields(lost, added)...)
 	}
+	if j.file != "" && j.ifVersion == nil {
+		doubts = append(describeChanges(r, before, after, changed), doubts...)
+	}
 	if doubts != nil {
 		if err := c.Confirm(ctx, doubts...); err != nil {
 			return err
@@ -148,39 +151,38 @@ func confirmOldVersion(ctx context.Context, c *console.Console, r *foundRecord) 
 
 // send has the service store the value, unless the record has changed since it was read.
 func (j *recordEditJob) send(ctx context.Context, c *console.Console, value []byte) error {
-	d, err := client.ConnectData(ctx, c)
+	answer, err := sendEdit(ctx, c, j.record.table, j.record.Record, value)
 	if err != nil {
 		return err
-	}
-	references, err := ReadReferences(ctx, c, d)
-	if err != nil {
-		return err
-	}
-	r := j.record
-	order := format.Order{Action: format.Edit, Was: r.Digest(), Value: string(value)}
-	for _, ref := range references {
-		if ref.Table == r.table.Name() {
-			order.References = append(order.References, ref.Index)
-		}
-	}
-	answer, err := sendOrder(ctx, c, d, r, order)
-	if err != nil {
-		return err
-	}
-	if answer.Shortens { // only the service can tell, because it has Options.Expires
-		if err := c.Confirm(ctx, "With this text, "+answer.Refusal+"."); err != nil {
-			return err
-		}
-		order.Shorten = true
-		answer, err = sendOrder(ctx, c, d, r, order)
-		if err != nil {
-			return err
-		}
 	}
 	if answer.Changed || answer.Missing {
 		j.record = nil
 	}
 	return errorOfAnswer(c, answer)
+}
+
+// sendEdit returns the service's answer to a new value of a record. It asks before the record
+// would expire earlier.
+func sendEdit(
+	ctx context.Context, c *console.Console, table format.Layout, r *format.Record, value []byte,
+) (format.Answer, error) {
+	orders, err := ConnectOrders(ctx, c, table)
+	if err != nil {
+		return format.Answer{}, err
+	}
+	order := format.Order{Action: format.Edit, Was: r.Digest(), Value: string(value)}
+	answer, err := orders.sendFor(ctx, r, order)
+	if err != nil {
+		return answer, err
+	}
+	if !answer.Shortens { // only the service can tell, because it has Options.Expires
+		return answer, nil
+	}
+	if err := c.Confirm(ctx, "With this text, "+answer.Refusal+"."); err != nil {
+		return answer, err
+	}
+	order.Shorten = true
+	return orders.sendFor(ctx, r, order)
 }
 
 // keepDraft says where the operator's text is. It offers to send that again only to the same
@@ -202,14 +204,45 @@ func (j *recordEditJob) keepDraft(c *console.Console) string {
 	return text
 }
 
-// changedFields returns the outermost fields in which two JSON values differ. Both are minimal.
-func changedFields(before, after []byte) (names []string) {
-	var a, b map[string]jsontext.Value
+// describeChanges returns what the operator reads before a file replaces a record. The file may
+// be older than the record, and so undo what others have written.
+func describeChanges(r *foundRecord, before, after []byte, changed []string) []string {
+	a, b := outermostFields(before, after)
+	text := []string{fmt.Sprintf("This changes %s:", r)}
+	show := func(value jsontext.Value) string {
+		if value == nil {
+			return "nothing"
+		}
+		return Shorten(string(value), 100)
+	}
+	for _, name := range changed {
+		text = append(text, fmt.Sprintf("  %s: from %s to %s", name, show(a[name]), show(b[name])))
+	}
+	return append(text, "If you have not made one of these changes, the record has changed since "+
+		"you saved it. -if-version finds that out without asking.")
+}
+
+// Shorten returns a text that ends with an ellipsis after at most that many characters.
+func Shorten(text string, characters int) string {
+	if short := fmt.Sprintf("%.*s", characters, text); short != text {
+		return short + "…"
+	}
+	return text
+}
+
+// outermostFields returns the members of two JSON values. Unless both are objects, each is one.
+func outermostFields(before, after []byte) (a, b map[string]jsontext.Value) {
 	if json.Unmarshal(before, &a) != nil || json.Unmarshal(after, &b) != nil || a == nil ||
 		b == nil {
 		a = map[string]jsontext.Value{"its value": before}
 		b = map[string]jsontext.Value{"its value": after}
 	}
+	return a, b
+}
+
+// changedFields returns the outermost fields in which two JSON values differ. Both are minimal.
+func changedFields(before, after []byte) (names []string) {
+	a, b := outermostFields(before, after)
 	both := maps.Clone(a)
 	maps.Copy(both, b)
 	for _, name := range slices.Sorted(maps.Keys(both)) {

@@ -12,46 +12,24 @@ import (
 	"github.com/hessonite/kv/internal/jsonvalue"
 	"github.com/hessonite/kv/internal/kvctl/console"
 	"github.com/hessonite/kv/internal/table/format"
-	"github.com/hessonite/kv/internal/table/rawtable"
 )
 
-// recordValue returns what to store for the new value of a record. It asks before that erases or
-// damages fields, or adds some that the service may never read. It does not refuse, because the
-// operator may mean to remove an optional field or an entry of a map, and kvctl may not know the
-// type.
-func (s *setJob) recordValue(
-	ctx context.Context, c *console.Console, e admin.Entry,
-) ([]byte, error) {
-	if _, err := s.warnings(e.Key); err != nil {
-		return nil, err
-	}
-	table, _ := format.Locate(e.Key)
-	var stored, accepted []admin.Entry
-	err := new(Origin).readAll(ctx, c, collect(admin.Query{Key: e.Key}, &stored),
-		collect(admin.Query{Key: table.Accepted()}, &accepted))
-	if err != nil {
-		return nil, err
-	}
-	if len(stored) == 0 {
-		return e.Value, nil
-	}
-	old, err := rawtable.Decode(e.Key, stored[0].Value)
-	if err != nil || !json.Valid(old.Data) {
-		return e.Value, nil // the write reports the fault, or takes the bytes of another codec
-	}
-	value, err := recordIn(e.Value)
-	if err != nil {
-		return nil, fmt.Errorf("nothing was changed: %w", err)
-	}
+// confirmFields asks before the new value of a record erases or damages fields, or adds some that
+// the service may never read. It does not refuse, because the operator may mean to remove an
+// optional field or an entry of a map, and kvctl may not know the type.
+func confirmFields(
+	ctx context.Context, c *console.Console, accepted []admin.Entry, old *format.Record,
+	value []byte,
+) error {
 	lost, added := compareFields(old.Data, value)
 	if len(accepted) > 0 && knowsAdded(accepted[0].Value, old, value) {
 		added = nil
 	}
 	text := append(describeFields(lost, added), describeDamage(old.Data, value)...)
 	if text == nil {
-		return value, nil
+		return nil
 	}
-	return value, c.Confirm(ctx, text...)
+	return c.Confirm(ctx, text...)
 }
 
 // knowsAdded reports whether a type that is in use has all fields that a value adds to a record.

@@ -122,6 +122,9 @@ func typedID(id string, exact bool) string {
 	return strings.Join(words, " ")
 }
 
+// TypedID returns an ID as an operator would type it.
+func TypedID(id string) string { return typedID(id, false) }
+
 // wordFor returns the word that names one encoded part. For exact, see typedID.
 func wordFor(part string, exact bool) string {
 	var word string

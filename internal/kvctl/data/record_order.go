@@ -15,8 +15,8 @@ import (
 	"github.com/hessonite/kv/internal/table/keypart"
 )
 
-// This file has a running program change a record. Package format says why an order runs at
-// most once, and never after kvctl has withdrawn it.
+// This file has a running program change records. Package format says why an order runs at most
+// once, and never after kvctl has withdrawn it.
 
 const (
 	// orderPatience is how long an order waits for a program to take it, and how long kvctl then
@@ -28,30 +28,59 @@ const (
 	longestOrderPause = 500 * time.Millisecond
 )
 
-// recordOrder is one order, from its sending to its outcome.
-type recordOrder struct {
+// ErrNotTaken means that kvctl has withdrawn an order, because no program has taken it in time.
+var ErrNotTaken = fmt.Errorf("no running program has taken the order within %v", orderPatience)
+
+// Orders sends orders to the programs that have prepared one table.
+type Orders struct {
 	*client.Data
 	c     *console.Console
 	table format.Layout
-	name  string
-	// answer is the last one that a program has given, or nil.
-	answer *format.Answer
+	// references has the value of Order.References.
+	references []string
 }
 
-// sendOrder returns the final answer of a program, which may be a refusal. Its error is of the kind
-// admin.Unknown if the order may have run.
-func sendOrder(
-	ctx context.Context, c *console.Console, d *client.Data, r *foundRecord,
-	order format.Order,
+// ConnectOrders connects to the cluster for orders about a table.
+func ConnectOrders(ctx context.Context, c *console.Console, table format.Layout) (*Orders, error) {
+	d, err := client.ConnectData(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	references, err := ReadReferences(ctx, c, d)
+	if err != nil {
+		return nil, err
+	}
+	o := &Orders{Data: d, c: c, table: table}
+	for _, ref := range references {
+		if ref.Table == table.Name() {
+			o.references = append(o.references, ref.Index)
+		}
+	}
+	return o, nil
+}
+
+// sendFor is Send for an order about one record, which is all that a command changes.
+func (s *Orders) sendFor(
+	ctx context.Context, r *format.Record, order format.Order,
 ) (format.Answer, error) {
-	o := &recordOrder{Data: d, c: c, table: r.table, name: rand.Text()}
 	order.ID = string(keypart.ASCII(r.ID))
-	w := admin.Write{Action: admin.Set, TTL: format.OrderTTL.Milliseconds()}
-	w.Add(admin.Entry{Key: o.table.Order(o.name), Value: order.Encode()})
-	// It is sent only once. A second copy could arrive when the first has been taken.
-	_, err := d.Write(ctx, w)
+	a, err := s.Send(ctx, order)
 	if err != nil && admin.KindOf(err) != admin.Unknown {
-		return format.Answer{}, fmt.Errorf("nothing was changed: %w", err)
+		return a, fmt.Errorf("nothing was changed: %w", err)
+	}
+	return a, err
+}
+
+// Send returns the final answer of a program, which may be a refusal. Its error is of the kind
+// admin.Unknown if the order may have changed records. After any other error, it has not and will
+// not. If ctx ends, Send settles the order before it returns.
+func (s *Orders) Send(ctx context.Context, order format.Order) (format.Answer, error) {
+	o := &recordOrder{Orders: s, name: rand.Text()}
+	if !order.Deletes() {
+		order.References = s.references
+	}
+	if err := o.store(ctx, order); err != nil {
+		return format.Answer{}, err
 	}
 	stopped := o.await(ctx)
 
@@ -60,7 +89,7 @@ func sendOrder(
 	defer cancel()
 	if o.answer == nil {
 		if o.remove(ctx, o.table.Order(o.name)) {
-			return format.Answer{}, fmt.Errorf("nothing was changed: %v", stopped)
+			return format.Answer{}, harmless(stopped)
 		}
 		_, _ = o.readAnswer(ctx) // a program may have taken it at the last moment
 	}
@@ -68,8 +97,8 @@ func sendOrder(
 		o.remove(ctx, o.table.Answer(o.name)) // it expires otherwise
 		return *o.answer, nil
 	}
-	if order.Action == format.Preview {
-		return format.Answer{}, fmt.Errorf("nothing was changed: %v", stopped)
+	if order.Action == format.Preview || order.Try {
+		return format.Answer{}, harmless(stopped)
 	}
 	if o.answer == nil {
 		return format.Answer{}, admin.Errorf(admin.Unknown,
@@ -77,6 +106,40 @@ func sendOrder(
 	}
 	return format.Answer{}, admin.Errorf(admin.Unknown,
 		"a program has taken the order, but its outcome is missing: %v", stopped)
+}
+
+// harmless returns the error of an order that has changed nothing, without the kind admin.Unknown.
+func harmless(err error) error {
+	if admin.KindOf(err) == admin.Unknown {
+		return errors.New(err.Error())
+	}
+	return err
+}
+
+// recordOrder is one order, from its sending to its outcome.
+type recordOrder struct {
+	*Orders
+	name string
+	// answer is the last one that a program has given, or nil.
+	answer *format.Answer
+}
+
+// store writes the order, and returns nil if that may have happened. It never repeats such a write,
+// because a second copy could arrive when the first has been taken. A batch outlasts a failover:
+// its write is repeated while that has certainly failed.
+func (o *recordOrder) store(ctx context.Context, order format.Order) error {
+	w := admin.Write{Action: admin.Set, TTL: format.OrderTTL.Milliseconds()}
+	w.Add(admin.Entry{Key: o.table.Order(o.name), Value: order.Encode()})
+	write := func(func()) error {
+		if _, err := o.Write(ctx, w); admin.KindOf(err) != admin.Unknown {
+			return err
+		}
+		return nil
+	}
+	if order.Action == format.Batch {
+		return o.Retry(ctx, o.c, write)
+	}
+	return write(nil)
 }
 
 func (o *recordOrder) isFinal() bool { return o.answer != nil && o.answer.Taker == "" }
@@ -99,9 +162,8 @@ func (o *recordOrder) await(ctx context.Context) error {
 		case o.answer != nil:
 			return errors.New("the program has fallen silent; it may have been stopped")
 		case time.Now().After(giveUp):
-			return fmt.Errorf("no running program has taken the order within %v\n"+
-				"it needs one that has prepared table %s",
-				orderPatience, o.table.Name())
+			return fmt.Errorf("%w\nit needs one that has prepared table %s", ErrNotTaken,
+				o.table.Name())
 		}
 		select {
 		case <-time.After(pause):

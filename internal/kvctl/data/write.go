@@ -104,15 +104,17 @@ func SetCommand() console.Command {
 It asks before it writes a key of a table, a queue or a lock. To correct a
 record of a table, prefer record edit.
 
--record takes the whole value, keeps the expiry, and checks no foreign keys. It
-refuses invalid JSON, a field that changes its JSON type, and a value that loses
-a part of the ID. It asks before it erases a field, sets one to null, rounds a
-number, or adds a field that the table's type may lack. If the table has no
-indexes, nothing else checks the value.
+-record takes the whole value. It asks before it erases a field, sets one to
+null, rounds a number, or adds a field that the table's type may lack. The
+running service stores a JSON record as for record edit. If no program takes it
+within 10 s, kvctl asks before it writes the record itself.
 
-Otherwise the running service must index the record within 5 s, or the change is
-rolled back, as for a unique violation. Readers see the new value until then. If
-the host dies before that, the value stays, so keep the output of get.`,
+kvctl also writes the bytes of another codec itself. Such a write keeps the
+expiry, and checks no foreign keys. It refuses a field that changes its JSON
+type, and a value that loses a part of the ID. If the table has no indexes,
+nothing else checks the value. Otherwise a program must index the record within
+5 s, or the change is rolled back. Readers see the new value until then. If the
+host dies before that, the value stays, so keep the output of get.`,
 		Examples: `kvctl set config/mail smtp.example.com
 kvctl set -if-absent -ttl 1h maintenance on
 kvctl set -file logo.png logo.png
@@ -168,11 +170,13 @@ func (s *setJob) run(ctx context.Context, c *console.Console, args []string) (er
 		return err
 	}
 	if s.Records {
-		e.Value, err = s.recordValue(ctx, c, e)
-		if err != nil {
-			return err
-		}
+		return s.setRecord(ctx, c, e)
 	}
+	return s.write(ctx, c, e)
+}
+
+// write stores an entry without the help of the service, and prints its version.
+func (s *setJob) write(ctx context.Context, c *console.Console, e admin.Entry) error {
 	s.Action = admin.Set
 	s.List = []admin.Entry{e}
 	s.TTL = s.ttl.Milliseconds()

@@ -32,9 +32,11 @@ func ImportCommand() console.Command {
 An export may be in UTF-8, or in UTF-16 with a byte-order mark, and compressed
 with gzip. In UTF-16, write U+FFFD as \ufffd. An invalid line stops the import.
 
-Existing keys stay as they are, unless -overwrite is given. An import is not a
-transaction: clients see the entries as they arrive. It outlasts a failover. To
-resume one, give -skip, or keys that were deleted since it stopped come back.
+Existing keys stay as they are, unless -overwrite is given. That first reads the
+source to count the keys that hold something else, and asks. A pipe can be read
+only once, and so needs -yes. An import is not a transaction: clients see the
+entries as they arrive. It outlasts a failover. To resume one, give -skip, or
+keys that were deleted since it stopped come back.
 
 Records of tables are written with their indexes, also if you have edited them.
 In the end, the service checks each table, which reads all of it. A stopped
@@ -99,7 +101,7 @@ type importJob struct {
 }
 
 func (j *importJob) run(ctx context.Context, c *console.Console, args []string) error {
-	read, closeSource, err := j.open(ctx, c, args[0])
+	read, closeSource, err := j.open(ctx, c, args[0], j)
 	if err != nil {
 		return err
 	}
@@ -115,6 +117,11 @@ func (j *importJob) run(ctx context.Context, c *console.Console, args []string) 
 		}
 		if j.raw {
 			if err := c.Confirm(ctx, rawWarning); err != nil {
+				return err
+			}
+		}
+		if j.overwrite && !c.Agrees() {
+			if err := j.confirmOverwrite(ctx, c, args[0]); err != nil {
 				return err
 			}
 		}
@@ -152,9 +159,9 @@ func (j *importJob) run(ctx context.Context, c *console.Console, args []string) 
 	return nil
 }
 
-// open checks the flags, and returns the function that reads the source.
+// open checks the flags, and returns the function that reads the source into a sink.
 func (j *importJob) open(
-	ctx context.Context, c *console.Console, name string,
+	ctx context.Context, c *console.Console, name string, to source.Sink,
 ) (read func() error, closeSource func(), _ error) {
 	closeSource = func() {}
 	switch {
@@ -169,11 +176,11 @@ func (j *importJob) open(
 			"Redis has no order to -skip by; repeat the import without it")
 	case j.from == "redis":
 		password := c.Getenv("REDISCLI_AUTH")
-		return func() error { return source.Redis(ctx, name, password, j) }, closeSource, nil
+		return func() error { return source.Redis(ctx, name, password, to) }, closeSource, nil
 	case j.from == "badger":
-		return func() error { return source.Badger(ctx, name, j.keys, j) }, closeSource, nil
+		return func() error { return source.Badger(ctx, name, j.keys, to) }, closeSource, nil
 	case j.from == "bbolt":
-		return func() error { return source.Bolt(name, j.separator, j) }, closeSource, nil
+		return func() error { return source.Bolt(name, j.separator, to) }, closeSource, nil
 	case j.from != "jsonl" && j.from != "etcd":
 		return nil, nil, console.Usagef("-from is jsonl, etcd, redis, badger or bbolt")
 	case strings.HasPrefix(name, "redis://") || strings.HasPrefix(name, "rediss://"):
@@ -188,12 +195,13 @@ func (j *importJob) open(
 	}
 	file := &countedFile{r: f}
 	info, err := os.Stat(name)
-	if err == nil && info.Mode().IsRegular() && info.Size() > 0 {
+	isImport := to == source.Sink(j) // and not the comparison before it
+	if isImport && err == nil && info.Mode().IsRegular() && info.Size() > 0 {
 		j.percent = func() int64 { return 100 * file.read / info.Size() }
 	}
-	read = func() error { return source.Lines(file, j) }
+	read = func() error { return source.Lines(file, to) }
 	if j.from == "etcd" {
-		read = func() error { return source.Etcd(file, j.leaseTTL, j) }
+		read = func() error { return source.Etcd(file, j.leaseTTL, to) }
 	}
 	return read, func() { _ = f.Close() }, nil
 }

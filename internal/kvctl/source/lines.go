@@ -103,7 +103,7 @@ func readLine(r *bufio.Reader, b []byte) ([]byte, error) {
 		// A file of another kind may have no line end for a long time.
 		start := bytes.TrimLeft(b, " \t")
 		if len(b) > 1<<20 && len(start) > 0 && start[0] != '{' && start[0] != byteOrderMark[0] {
-			return b, errNoObject
+			return b, noObjectError(start)
 		}
 		_, _ = r.Discard(len(part))
 		if end < 0 {
@@ -120,6 +120,27 @@ func readLine(r *bufio.Reader, b []byte) ([]byte, error) {
 
 var errNoObject = errors.New(`it is not one whole JSON object, such as {"key":"a","value":"b"}; ` +
 	"`jq -c` puts each object on a line, and -from reads other formats")
+
+var errArray = errors.New("it begins a JSON array, as sqlite3 -json and mongoexport --jsonArray " +
+	`write; jq -c '.[]' puts each element on a line, which needs the form {"key":"a","value":"b"}. ` +
+	"For the rows of a table, use `kvctl sql -attach`")
+
+var errDoubledBackslashes = errors.New(`it has doubled backslashes, as psql's \copy and COPY ` +
+	"write them. That also changes lines that stay valid, so export again with psql -At -c " +
+	"'SELECT …'")
+
+// noObjectError returns the error for a line that is not one JSON object.
+func noObjectError(line []byte) error {
+	if line[0] == '[' {
+		return errArray
+	}
+	return errNoObject
+}
+
+// hasDoubledBackslashes reports whether a line is JSON only once its backslashes are halved.
+func hasDoubledBackslashes(line []byte) bool {
+	return !json.Valid(line) && json.Valid(bytes.ReplaceAll(line, []byte(`\\`), []byte(`\`)))
+}
 
 var errBareRecord = errors.New(`it has no "key" and no "value", like a line of ` +
 	"`kvctl export -records`, and " + recordsAdvice)
@@ -169,8 +190,13 @@ func parseLine(b []byte) (e admin.Entry, err error) {
 	}
 	wrong, isWrong := errors.AsType[*json.UnmarshalTypeError](err)
 	switch {
+	case err != nil && hasDoubledBackslashes(b):
+		return e, errDoubledBackslashes
 	case errors.Is(err, errNoObject):
-		return e, err
+		return e, noObjectError(b)
+	case isWrong && wrong.Value == "string" && strings.HasSuffix(wrong.Field, "_base64"):
+		return e, fmt.Errorf("the field %q is not valid base64; in PostgreSQL, write "+
+			"encode(c, 'base64')", wrong.Field)
 	case isWrong:
 		return e, fmt.Errorf("the field %q cannot be a JSON %.40s; keys, values and times "+
 			"are strings",
@@ -194,7 +220,8 @@ func parseLine(b []byte) (e admin.Entry, err error) {
 	if l.Expires == "" {
 		return e, nil
 	}
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05Z0700"} {
+	layouts := []string{time.RFC3339, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07"}
+	for _, layout := range layouts {
 		if t, err := time.Parse(layout, strings.Replace(l.Expires, " ", "T", 1)); err == nil {
 			if t.Year() > 1 { // Go writes the year 1 for a time that is not set
 				e.Expires = max(t.UnixMilli(), 1)

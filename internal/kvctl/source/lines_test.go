@@ -46,6 +46,25 @@ func TestFieldsWithNullAreIgnored(t *testing.T) {
 	}
 }
 
+func TestExportsOfDatabasesWorkOrGetTheirCause(t *testing.T) {
+	for file, want := range map[string]string{
+		`[{"key":"a","value":"1"},` + "\n" + `{"key":"b","value":"2"}]`: "jq -c '.[]'",
+		"[" + strings.Repeat(`{"key":"a","value":"1"},`, 100_000):       "jq -c '.[]'",
+		`{"key":"d","value_base64":"\\x00ff"}`:                          "not valid base64",
+		`{"key":"e","value":"say \\"hi\\""}`:                            "doubled backslashes",
+	} {
+		err := Lines(strings.NewReader(file), new(collected))
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.50s: got %v, want %q", file, err, want)
+		}
+	}
+	var got collected
+	const hours = `{"key":"c","value":"1","expires":"1970-01-01 02:00:02.025+02"}`
+	if err := Lines(strings.NewReader(hours), &got); err != nil || got.entries[0].Expires != 2025 {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
 func TestOtherFilesOfKvctlAreNamed(t *testing.T) {
 	for file, want := range map[string]string{
 		"\ufeff(key),ID\r\nkvtable/t/r/a#,a\r\n": "scan -csv",

@@ -96,7 +96,7 @@ func TestBadLinesAreNamed(t *testing.T) {
 		`{"key":"\ud800","value":""}`:                "half of",
 		"{\"key\":\"gr\xfcn\",\"value\":\"\"}":       "not UTF-8",
 		`{"key":"a","value":""}{"key":"b"}`:          "one whole", `{"key":"a","val`: "one whole",
-		"[": "one whole", "key,value": "one whole",
+		"[": "JSON array", "key,value": "one whole",
 	} {
 		var got collected
 		err := Lines(strings.NewReader("\r\n"+`{"key":"a","value":""}`+"\r\r\n"+line+"\n"), &got)
