@@ -5,6 +5,7 @@
 // themselves are in the packages below it. Each of these imports only those further down:
 //
 //	load      import and rewind: entries from elsewhere, into the running cluster
+//	sqlcmd    sql
 //	jobs      queues and their jobs
 //	data      keys, records and tables; export
 //	backup    backups, archives, and the directories of stopped hosts
@@ -12,7 +13,8 @@
 //	client    requests to the admin handlers
 //	console   what a command is; its input, output, questions and exit status
 //
-// The packages source, sheet, offline and scratch read and write formats, and know no command.
+// The packages source, sheet, offline and scratch read and write formats, and know no command. Nor
+// does sqlengine, which runs SQL on SQLite.
 //
 // # Adding a command
 //

@@ -29,6 +29,9 @@ func (c Cell) size() int {
 // Text returns a cell that stays text.
 func Text(column, text string) Cell { return Cell{Column: column, value: text} }
 
+// Scalar returns a cell for nil, a string, a json.Number or a bool.
+func Scalar(column string, value any) Cell { return Cell{Column: column, value: value} }
+
 // Fields returns a cell for each field of a JSON object, in their order. Any other JSON becomes one
 // cell, in the column named whole.
 func Fields(whole string, data []byte) (cells []Cell, isJSON bool) {

@@ -198,6 +198,7 @@ func (s *startup) Accept(tx *kv.Tx) error {
 		return err
 	}
 	accepted.Start(s.ownType, s.cleared)
+	accepted.Describe(s.ownType, s.ValueType)
 	s.acceptBuild(&accepted, tx.Now().UTC())
 	s.acceptRank(&accepted)
 	if err := s.judgeMigrations(tx, true); err != nil {
@@ -242,6 +243,7 @@ func (s *startup) makeTypeCurrent(ctx context.Context) error {
 		}
 		if accepted.Has(s.ownType) && !accepted.IsCurrent(s.ownType) {
 			accepted.Start(s.ownType, nil)
+			accepted.Describe(s.ownType, s.ValueType)
 			tx.Set(s.Keys.Accepted(), accepted.Encode(), kv.Reserved())
 		}
 		return nil

@@ -16,6 +16,9 @@ type Accepted struct {
 
 	Executables []Executable `json:"executables,omitempty"` // by their last starts
 
+	// Descriptions is dropped by a start of v0.9, and each later start adds that of its own type.
+	Descriptions Descriptions `json:"descriptions,omitempty"`
+
 	// Ranks has no Lowest and no Raising here. A start of v0.9 drops it, and the next start then
 	// derives it again.
 	Ranks Ranks `json:"ranks,omitzero"`

@@ -20,7 +20,7 @@ import (
 var lintLayers = [][]string{
 	{"cmd/...", "internal/kvctl", "contrib/..."},
 	{"internal/kvctl/load"},
-	{"internal/kvctl/jobs"},
+	{"internal/kvctl/jobs", "internal/kvctl/sqlcmd"},
 	{"internal/kvctl/data"},
 	{"internal/kvctl/backup", "internal/kvctl/cluster"},
 	{"internal/kvctl/client"},

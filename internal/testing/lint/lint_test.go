@@ -36,6 +36,7 @@ var lintDirect = map[string]string{
 	"github.com/tidwall/btree":              "the order of keys in memory",
 	"github.com/klauspost/compress":         "zstd, for archives and backups",
 	"filippo.io/age":                        "kvage, and only its importers compile it",
+	"github.com/ncruces/go-sqlite3":         "kvctl sql, and no public package imports it",
 	"go.etcd.io/bbolt":                      "cluster/consensus: Raft's log",
 	"github.com/KimMachineGun/automemlimit": "the memory limit of the cgroup",
 	"golang.org/x/sync":                     "errgroup, semaphore",
@@ -148,6 +149,25 @@ func TestLintRootIsLean(t *testing.T) {
 				t.Errorf("a program that imports %s compiles %s", lintModule, path)
 			}
 		}
+	}
+}
+
+// Only kvctl links SQLite. A service that imports any public package does not even download it.
+func TestLintOnlyKvctlImportsSQLite(t *testing.T) {
+	testkit.Slow(t)
+	t.Chdir(moduleRoot)
+	importers := 0
+	for _, p := range lintList(t, "./...") {
+		if !slices.Contains(p.Deps, "github.com/ncruces/go-sqlite3") {
+			continue
+		}
+		importers++
+		if !lintMatches(p.name(), "cmd/kvctl", "internal/kvctl", "internal/kvctl/...") {
+			t.Errorf("./%s depends on SQLite, which only kvctl may", p.name())
+		}
+	}
+	if importers == 0 {
+		t.Error("no package depends on SQLite; has its module another path now?")
 	}
 }
 
