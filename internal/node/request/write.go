@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -78,6 +79,15 @@ func (op *Op) Expiry(now int64, cur storage.Entry, alive bool) int64 {
 		return cur.ExpiresAt
 	}
 	return 0
+}
+
+// CounterExpiry returns when an existing counter expires after this OpAdd, in a cluster at that
+// feature level. A counter keeps its expiry. One that has none gets that of the operation.
+func (op *Op) CounterExpiry(now, expiresAt int64, level uint32) int64 {
+	if expiresAt != 0 || !feature.CounterExpiry.OpenAt(level) {
+		return expiresAt
+	}
+	return op.Expiry(now, storage.Entry{}, false)
 }
 
 // AddTo adds delta to a decimal integer. Like Redis, it accepts only the form that it would write

@@ -108,8 +108,9 @@ func (tx *Tx) upTo(n int, key []byte, it request.Item) (_ request.Item, err erro
 	if len(ops) == 0 {
 		return it, nil
 	}
+	level := tx.svc.State.Routes.Load().Level
 	for _, op := range slices.Backward(ops) {
-		if it, err = apply(op, it, tx.svc.Config.Latest()); err != nil {
+		if it, err = apply(op, it, tx.svc.Config.Latest(), level); err != nil {
 			return it, kverr.AtKey(err, key)
 		}
 	}
@@ -118,7 +119,7 @@ func (tx *Tx) upTo(n int, key []byte, it request.Item) (_ request.Item, err erro
 }
 
 // apply foresees what a primary makes of an operation. An expiry counts from this node's clock.
-func apply(op *request.Op, old request.Item, now int64) (request.Item, error) {
+func apply(op *request.Op, old request.Item, now int64, level uint32) (request.Item, error) {
 	exists := !old.Version.IsZero()
 	it := request.Item{Value: op.Value, Version: pending,
 		ExpiresAt: op.Expiry(now, storage.Entry{ExpiresAt: old.ExpiresAt}, exists)}
@@ -132,7 +133,7 @@ func apply(op *request.Op, old request.Item, now int64) (request.Item, error) {
 			if sum, err = request.AddTo(old.Value, op.Delta); err != nil {
 				return it, err
 			}
-			it.ExpiresAt = old.ExpiresAt
+			it.ExpiresAt = op.CounterExpiry(now, old.ExpiresAt, level)
 		}
 		it.Value = strconv.AppendInt(nil, sum, 10)
 	}

@@ -55,6 +55,7 @@ type keyUse struct {
 	use    request.Use
 	moved  int64 // by its additions, without their signs
 	shapes bool  // an addition has options for the entry that it may make
+	expiry bool  // one of these options is an expiry
 }
 
 // add counts an operation. Outside a run an addition owns its key, because its caller gets the sum.
@@ -64,7 +65,8 @@ func (k *keyUse) add(op *request.Op, inRun bool) {
 	case op.IsGuard():
 		use = request.Guards
 	case inRun && isPlainAdd(op) && -maxSharedDelta <= op.Delta && op.Delta <= maxSharedDelta:
-		k.shapes = k.shapes || op.TTL != 0 || op.ExpiresAt != 0 || op.Evictable
+		k.expiry = k.expiry || op.TTL != 0 || op.ExpiresAt != 0
+		k.shapes = k.shapes || k.expiry || op.Evictable
 		if k.moved += max(op.Delta, -op.Delta); k.moved <= maxSharedDelta {
 			use = request.Adds
 		}
@@ -86,6 +88,8 @@ func (k *keyUse) fits(srv *Server, op *request.Op, now int64) bool {
 		return false // the write will replace or delete it
 	case k.use != request.Adds:
 		return true
+	case k.expiry && cur.ExpiresAt == 0:
+		return false // the addition changes more than the sum
 	}
 	n, err := request.AddTo(cur.Value, 0)
 	return err == nil && -maxSharedCounter < n && n < maxSharedCounter

@@ -41,6 +41,16 @@ func wantRefusal(t *testing.T, err, want error) {
 
 func errorOf[T any](_ T, err error) error { return err }
 
+// A refund after the end of a rate limit's window leaves a counter without an expiry.
+func TestAddGivesItsExpiryToACounterWithoutOne(t *testing.T) {
+	hereAndThere(t, func(t *testing.T, _ context.Context, n *kv.Node) {
+		wantSum(t, n, "k", -1, -1)
+		wantSum(t, n, "k", 5, 4, kv.TTL(time.Second))
+		time.Sleep(time.Second)
+		wantSum(t, n, "k", 1, 1, kv.TTL(time.Second))
+	})
+}
+
 func TestAdd(t *testing.T) {
 	hereAndThere(t, func(t *testing.T, ctx context.Context, n *kv.Node) {
 		k := []byte("k")

@@ -57,6 +57,7 @@ func TestAdditionsThatDoNotCommuteTakeTurns(t *testing.T) {
 		"near the lower limit": {math.MinInt64 + 5, -10, nil, nil},
 		"a large step":         {1, math.MaxInt64 - 5, nil, kv.ErrOverflow},
 		"it would expire":      {0, 1, ttl, nil},
+		"it gets an expiry":    {5, 1, ttl, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inTwoGroups(t, func(t *testing.T, r *txRig) {
@@ -72,8 +73,9 @@ func TestAdditionsThatDoNotCommuteTakeTurns(t *testing.T) {
 					want += c.delta
 				}
 				r.has(caller, fmt.Sprint(want), r.b)
-				if it, _ := r.Node(caller).Lookup(r.ctx, r.b); !it.ExpiresAt.IsZero() {
-					t.Error("the later addition has decided the expiry")
+				it, _ := r.Node(caller).Lookup(r.ctx, r.b)
+				if it.ExpiresAt.IsZero() != (c.opts == nil) {
+					t.Errorf("the counter expires at %v", it.ExpiresAt)
 				}
 				r.rests(0)
 			})

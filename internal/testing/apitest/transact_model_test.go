@@ -4,6 +4,7 @@ package apitest
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -64,7 +65,7 @@ func (m *txModel) write(w txWriter, key string) {
 		return
 	case 1:
 		if w.Add([]byte(key), e.value, opts...); exists {
-			e = txEntry{old.value + e.value, old.until}
+			e = txEntry{old.value + e.value, cmp.Or(old.until, e.until)}
 		}
 	case 2:
 		e.until, opts = old.until, []kv.WriteOption{kv.KeepTTL()}
