@@ -4,11 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"fmt"
-	"log/slog"
 	"slices"
-	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -42,6 +38,9 @@ type Call struct {
 	// text may contain keys. Failure never does: it is the error's kind, as in RequestStats.Errors.
 	Err     error
 	Failure string
+
+	// tracer is that of the call's node. SlowLog subscribes there to the calls that hang.
+	tracer *tracer
 }
 
 // Wait is the time that a call has waited for one cause on one node.
@@ -77,6 +76,23 @@ var waitCauses = [...]WaitCause{
 	trace.Replica: WaitReplica, trace.Network: WaitNetwork,
 }
 
+// tracer is what a node keeps of Options.Trace.
+type tracer struct {
+	hook func(context.Context, Call)
+	// slowLog, once set, is told of calls that hang. Other hooks see each call only once.
+	slowLog atomic.Pointer[slowLog]
+}
+
+func newTracer(hook func(context.Context, Call)) *tracer {
+	t := &tracer{hook: hook}
+	if isSlowLog(hook) {
+		// The log subscribes with the first call that it sees, and that call could be the one that
+		// hangs. So it gets an empty one now.
+		hook(context.Background(), Call{tracer: t})
+	}
+	return t
+}
+
 // tracing is a call that Options.Trace is going to see. It is nil if there is no such hook.
 type tracing struct {
 	node     *Node
@@ -87,6 +103,10 @@ type tracing struct {
 	waits    trace.Waits
 	reads    tableReads
 	whole    *tracing // if set, this is a part of that query, and not reported by itself
+
+	// alarm, if set, reports the call when it has taken too long, and then closes alarmed.
+	alarm   *time.Timer
+	alarmed chan struct{}
 }
 
 // traced begins to trace a call. It and the methods of tracing are small enough to be inlined.
@@ -104,6 +124,13 @@ func (n *Node) beginTrace(ctx context.Context, op string, key []byte) (context.C
 	}
 	t := &tracing{node: n, ctx: ctx, call: Call{Op: op, Began: time.Now()}}
 	t.uses(key)
+	if log := n.trace.slowLog.Load(); log != nil {
+		t.alarmed = make(chan struct{})
+		t.alarm = time.AfterFunc(log.hangsAfter, func() {
+			defer close(t.alarmed)
+			log.write(ctx, "call still running", t.soFar(t.waits.Open()))
+		})
+	}
 	return trace.With(ctx, &t.waits), t
 }
 
@@ -164,16 +191,28 @@ func (t *tracing) endTraced(err error) {
 
 // report calls the hook. err is as the caller gets it.
 func (t *tracing) report(err error) {
-	c := t.call
-	c.Took, c.Reads = time.Since(c.Began), t.reads.all()
+	if t.alarm != nil && !t.alarm.Stop() {
+		<-t.alarmed
+	}
+	t.alarm = nil
+	c := t.soFar(t.waits.List())
+	c.Runs = t.call.Runs
+	c.tracer = t.node.trace
 	if err != nil {
 		c.Err, c.Failure = err, errorKinds[kindOf(err)].name
 	}
+	t.node.trace.hook(t.ctx, c)
+}
+
+// soFar describes the call with some of its waits. Any goroutine may call it.
+func (t *tracing) soFar(waits []trace.Wait) Call {
+	c := Call{Op: t.call.Op, Began: t.call.Began, Took: time.Since(t.call.Began),
+		Reads: t.reads.all()}
 	if key := t.key.Load(); key != nil {
 		c.Key, c.Unshared = *key, int(t.unshared.Load())
 	}
 	var named trace.Waits // so that the waits on this node add up, whoever has noted them
-	for _, w := range t.waits.List() {
+	for _, w := range waits {
 		w.Node = cmp.Or(w.Node, t.node.id)
 		named.Add(w)
 	}
@@ -181,80 +220,5 @@ func (t *tracing) report(err error) {
 		c.Waits = append(c.Waits, Wait{waitCauses[w.Cause], w.Node, w.Took})
 	}
 	slices.SortStableFunc(c.Waits, func(a, b Wait) int { return cmp.Compare(b.Took, a.Took) })
-	(*t.node.trace)(t.ctx, c)
-}
-
-// SlowLogOptions configure SlowLog.
-type SlowLogOptions struct {
-	// Threshold is the time from which a call is logged. Default 100 ms.
-	Threshold time.Duration
-	// Keys adds the first 200 bytes of the call's key, and the text of its error.
-	Keys bool
-}
-
-// slowLines is how many lines SlowLog writes in a second. In an outage, every call is slow.
-const slowLines = 10
-
-// SlowLog returns a hook for Options.Trace that logs slow calls as warnings, with the caller's
-// context and where the time went:
-//
-//	WARN slow call op=Set took=203ms waits="replica n3 201ms, disk n1 1.1ms, network n3 300µs"
-//
-// For queries it names the tables and indexes, with what was read of each, and never a key:
-//
-//	WARN slow call op=Query took=1.2s waits="" read="people/status 1981 entries, people 20 records"
-//
-// It writes at most ten lines a second. The next line then says how many were left out.
-func SlowLog(l *slog.Logger, o SlowLogOptions) func(context.Context, Call) {
-	threshold, limit := cmp.Or(o.Threshold, 100*time.Millisecond), new(lineLimit)
-	return func(ctx context.Context, c Call) {
-		if c.Took < threshold || l == nil {
-			return
-		}
-		leftOut, ok := limit.admit()
-		if !ok {
-			return
-		}
-		var waits []string
-		for _, w := range c.Waits {
-			took := w.Took.Round(time.Microsecond)
-			waits = append(waits, fmt.Sprintf("%s %s %v", w.For, w.Node, took))
-		}
-		args := []any{"op", c.Op, "took", c.Took.Round(time.Microsecond),
-			"waits", strings.Join(waits, ", ")}
-		add := func(wanted bool, key string, value any) {
-			if wanted {
-				args = append(args, key, value)
-			}
-		}
-		add(len(c.Reads) > 0, "read", describeReads(c.Reads))
-		add(c.Runs > 1, "runs", c.Runs)
-		add(c.Err != nil, "failure", c.Failure)
-		add(o.Keys, "key", fmt.Sprintf("%+q", c.Key[:min(len(c.Key), 200)]))
-		add(o.Keys && c.Err != nil, "error", c.Err)
-		add(leftOut > 0, "left_out", leftOut)
-		l.WarnContext(ctx, "slow call", args...)
-	}
-}
-
-type lineLimit struct {
-	mu             sync.Mutex // no other lock is taken under it
-	since          time.Time
-	lines, leftOut int
-}
-
-// admit reports whether a line may be written, and how many were left out before it.
-func (l *lineLimit) admit() (leftOut int, ok bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if time.Since(l.since) >= time.Second {
-		l.since, l.lines = time.Now(), 0
-	}
-	l.lines++
-	if l.lines > slowLines {
-		l.leftOut++
-		return 0, false
-	}
-	leftOut, l.leftOut = l.leftOut, 0
-	return leftOut, true
+	return c
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -178,6 +179,74 @@ func TestSlowLog(t *testing.T) {
 		kv.SlowLog(l, kv.SlowLogOptions{Keys: true})(t.Context(), c)
 		if !strings.HasSuffix(out.String(), `key="\"secret\\x1b\"" error=secret`+"\n") {
 			t.Error(out.String()[len(text):])
+		}
+	})
+}
+
+// lockedBuffer takes the lines that a timer writes.
+type lockedBuffer struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (b *lockedBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(p)
+}
+
+func (b *lockedBuffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.String()
+}
+
+func TestSlowLogShowsAFirstCallThatHangs(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
+		var out lockedBuffer
+		log := kv.SlowLog(slog.New(slog.NewTextHandler(&out, nil)), kv.SlowLogOptions{})
+		n, err := kv.Open(t.Context(), kv.Options{Trace: log})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer n.Close()
+		_, _ = n.Update(t.Context(), []byte("k"), func(kv.Item, *kv.Batch) error {
+			synctest.Sleep(time.Minute)
+			const want = `msg="call still running" op=Update took=5s waits=""`
+			if strings.Count(out.String(), "\n") != 1 || !strings.Contains(out.String(), want) {
+				t.Errorf("want only %s in:\n%s", want, &out)
+			}
+			return nil
+		})
+	})
+}
+
+func TestSlowLogSaysWhatACallIsWaitingFor(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
+		var out lockedBuffer
+		log := kv.SlowLog(slog.New(slog.NewTextHandler(&out, nil)), kv.SlowLogOptions{})
+		c := kvtest.NewHosts(t, 3, kvtest.WithHostOptions(func(_ int, o *kvhost.Options) {
+			o.Node.Trace = func(ctx context.Context, c kv.Call) {
+				noteCall(ctx, c)
+				log(ctx, c)
+			}
+		}))
+		set := func(ctx context.Context) error { return c.Node(2).Set(ctx, []byte("k"), nil) }
+		callsOf(t, set)
+		c.Kill(0)
+		c.Kill(1)
+		synctest.Sleep(10 * time.Second)
+		calls := callsOf(t, func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, 8*time.Second)
+			defer cancel()
+			_ = set(ctx)
+			return nil
+		})
+		if len(calls) != 1 {
+			t.Errorf("the program's own hook has seen %d calls", len(calls))
+		}
+		if !strings.Contains(out.String(), `"call still running" op=Set took=5s waits="primary `) {
+			t.Error(&out)
 		}
 	})
 }

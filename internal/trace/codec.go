@@ -21,16 +21,16 @@ func (w *Waits) Put(e *codec.Encoder) {
 	}
 }
 
-// EndAt ends the wait for another node. b is what Put has made there, or empty if no answer came.
+// EndWith ends the wait for another node. b is what Put has made there, or empty if no answer came.
 // The time that b does not explain counts for the network. A malformed b explains only what comes
 // before the fault: a trace must not fail a call.
-func (t Timer) EndAt(node string, b []byte) {
+func (t Timer) EndWith(b []byte) {
 	if !t.On() {
 		return
 	}
-	rest, d := t.Took(), codec.Decoder{B: b}
+	rest, d := t.Stop(), codec.Decoder{B: b}
 	for i := 0; i < maxWaits && len(d.B) > 0; i++ {
-		x := Wait{Cause(d.U8()), cmp.Or(d.TextUpTo(maxNode), node),
+		x := Wait{Cause(d.U8()), cmp.Or(d.TextUpTo(maxNode), t.node),
 			time.Duration(min(d.Uvarint(), maxTook))}
 		if d.Err != nil {
 			break
@@ -39,5 +39,5 @@ func (t Timer) EndAt(node string, b []byte) {
 			rest -= x.Took
 		}
 	}
-	t.Add(Wait{Network, node, rest})
+	t.Add(Wait{Network, t.node, rest})
 }

@@ -33,6 +33,14 @@ const maxWaits = 64
 type Waits struct {
 	mu   sync.Mutex // no other lock is taken under it
 	list []Wait
+	open []span // the waits that have begun and not ended
+}
+
+// span is a wait that has begun.
+type span struct {
+	cause Cause
+	node  string
+	began time.Time
 }
 
 type key struct{}
@@ -70,29 +78,55 @@ func (w *Waits) List() []Wait {
 	return slices.Clone(w.list)
 }
 
+// Open returns the waits that have not ended, each with its time so far.
+func (w *Waits) Open() []Wait {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var open []Wait
+	for _, s := range w.open {
+		open = append(open, Wait{s.cause, s.node, time.Since(s.began)})
+	}
+	return open
+}
+
 // Timer measures one wait. It is zero if the call is not traced.
 type Timer struct {
 	*Waits
-	began time.Time
+	span
 }
 
-// Begin starts to measure a wait: defer trace.Begin(ctx).End(trace.Lock).
-func Begin(ctx context.Context) Timer {
-	if w := Of(ctx); w != nil {
-		return Timer{w, time.Now()}
+// Begin starts to measure a wait on this node: defer trace.Begin(ctx, trace.Lock).End().
+func Begin(ctx context.Context, c Cause) Timer { return BeginAt(ctx, c, "") }
+
+// BeginAt starts to measure a wait for another node.
+func BeginAt(ctx context.Context, c Cause, node string) Timer {
+	w := Of(ctx)
+	if w == nil {
+		return Timer{}
 	}
-	return Timer{}
+	t := Timer{w, span{c, node, time.Now()}}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.open = append(w.open, t.span)
+	return t
 }
 
 // On reports whether the call is traced.
 func (t Timer) On() bool { return t.Waits != nil }
 
-// Took returns the time since Begin.
-func (t Timer) Took() time.Duration { return time.Since(t.began) }
-
-// End notes the time since Begin as a wait on this node.
-func (t Timer) End(c Cause) {
+// End ends the wait, and adds its time to the sums.
+func (t Timer) End() {
 	if t.On() {
-		t.Add(Wait{Cause: c, Took: t.Took()})
+		t.Add(Wait{t.cause, t.node, t.Stop()})
 	}
+}
+
+// Stop ends the wait of a traced call, and returns its time for the caller to add to the sums.
+func (t Timer) Stop() time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if i := slices.Index(t.open, t.span); i >= 0 {
+		t.open = slices.Delete(t.open, i, i+1)
+	}
+	return time.Since(t.began)
 }

@@ -21,9 +21,9 @@ func TestAnswerExplainsAPartOfTheWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := new(Waits)
 		for range 2 {
-			timer := Begin(With(t.Context(), w))
+			timer := BeginAt(With(t.Context(), w), Network, "n1")
 			time.Sleep(10 * time.Nanosecond)
-			timer.EndAt("n1", encoded(Wait{Lock, "", 3}, Wait{Replica, "n3", 4}, Wait{99, "", 1}))
+			timer.EndWith(encoded(Wait{Lock, "", 3}, Wait{Replica, "n3", 4}, Wait{99, "", 1}))
 		}
 		want := []Wait{{Lock, "n1", 6}, {Replica, "n3", 8}, {Network, "n1", 6}}
 		if !slices.Equal(w.List(), want) {
@@ -41,7 +41,7 @@ func FuzzAnswer(f *testing.F) {
 	f.Add(encoded(Wait{Lock, "n", 1})[:3])
 	f.Fuzz(func(t *testing.T, b []byte) {
 		w := new(Waits)
-		Begin(With(context.Background(), w)).EndAt("n1", b)
+		BeginAt(With(context.Background(), w), Network, "n1").EndWith(b)
 		bad := func(x Wait) bool { return x.Took <= 0 || x.Node == "" || x.Cause > Network }
 		if len(w.List()) > maxWaits || slices.ContainsFunc(w.List(), bad) {
 			t.Fatal(w.List())

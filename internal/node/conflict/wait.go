@@ -308,7 +308,7 @@ func (t *Table) Await(ctx context.Context, w *Wait) error {
 	if !w.until.IsZero() {
 		pause = min(pause, time.Until(w.until))
 	}
-	defer trace.Begin(ctx).End(trace.Lock)
+	defer trace.Begin(ctx, trace.Lock).End()
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
 	select {

@@ -131,7 +131,7 @@ func (p *Retry) Again(ctx context.Context, err error) (bool, error) {
 			max(srv.cfg.Lease()/2, time.Millisecond))
 		pause = min(p.pause, left)
 	}
-	defer trace.Begin(ctx).End(trace.Primary)
+	defer trace.Begin(ctx, trace.Primary).End()
 	t := time.NewTimer(pause)
 	defer t.Stop()
 	for {

@@ -162,8 +162,8 @@ func (srv *Server) CallWrite(
 		return d, err // not a byte of it was sent
 	}
 	var flags Kind
-	if timer := trace.Begin(ctx); timer.On() {
-		defer func() { timer.EndAt(string(t.Node), d.frame.Head[min(8, len(d.frame.Head)):]) }()
+	if timer := trace.BeginAt(ctx, trace.Network, string(t.Node)); timer.On() {
+		defer func() { timer.EndWith(d.frame.Head[min(8, len(d.frame.Head)):]) }()
 		flags = traced
 	}
 	c, err := srv.conns.Get(ctx, t)

@@ -133,9 +133,9 @@ func (g *Term) await(ctx context.Context, lsn cluster.LSN, in *wait.LSNHeap) err
 	heap.Push(in, w)
 	g.mu.Unlock()
 	defer g.spare.Put(w)
-	if timer := trace.Begin(ctx); timer.On() && in == &g.locals {
-		defer timer.End(trace.Disk)
-	} else if timer.On() {
+	if in == &g.locals {
+		defer trace.Begin(ctx, trace.Disk).End()
+	} else if timer := trace.Begin(ctx, trace.Replica); timer.On() {
 		defer func() { blame(timer, w.Holder) }()
 	}
 	select {
@@ -159,7 +159,7 @@ func (g *Term) await(ctx context.Context, lsn cluster.LSN, in *wait.LSNHeap) err
 
 // blame divides a wait for a replica between its link and the replica itself.
 func blame(t trace.Timer, h wait.Holder) {
-	took := t.Took()
+	took := t.Stop()
 	t.Add(trace.Wait{Cause: trace.Network, Node: string(h.Node), Took: min(took, h.Link)})
 	t.Add(trace.Wait{Cause: trace.Replica, Node: string(h.Node), Took: took - h.Link})
 }

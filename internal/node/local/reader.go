@@ -314,7 +314,7 @@ func (r *Reader) await(
 			return err
 		}
 		if tick == nil {
-			defer trace.Begin(ctx).End(trace.Replica)
+			defer trace.Begin(ctx, trace.Replica).End()
 			began = time.Now()
 			tick = time.NewTimer(minPause)
 			defer tick.Stop()

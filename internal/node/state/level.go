@@ -27,7 +27,7 @@ func (sh *Shared) NeedView(ctx context.Context) error {
 	if isCurrent(nil) {
 		return nil
 	}
-	defer trace.Begin(ctx).End(trace.Primary)
+	defer trace.Begin(ctx, trace.Primary).End()
 	waiting, cancel := context.WithTimeout(ctx, sh.RequestTimeout(false))
 	defer cancel()
 	switch err := sh.Wait(waiting, isCurrent); {

@@ -164,7 +164,7 @@ func (sh *Shared) WaitServing(ctx context.Context, s *Ownership) error {
 	if sh.Serving.Load() != s {
 		return nil
 	}
-	defer trace.Begin(ctx).End(trace.Primary)
+	defer trace.Begin(ctx, trace.Primary).End()
 	select {
 	case <-moved:
 		return nil

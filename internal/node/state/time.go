@@ -24,7 +24,7 @@ func (sh *Shared) NeedTime(ctx context.Context) error {
 	if sh.cfg.Time.IsCurrent() {
 		return nil
 	}
-	defer trace.Begin(ctx).End(trace.Primary)
+	defer trace.Begin(ctx, trace.Primary).End()
 	waiting, cancel := context.WithTimeout(ctx, sh.RequestTimeout(false))
 	defer cancel()
 	if why := sh.cfg.Time.Await(waiting); why != nil {

@@ -72,7 +72,7 @@ func (srv *Server) enoughMembers(ctx context.Context, r *insync.Term) error {
 	if srv.cfg.Enough(r.Copies(srv.cfg.Hosted)) {
 		return nil
 	}
-	defer trace.Begin(ctx).End(trace.Replica)
+	defer trace.Begin(ctx, trace.Replica).End()
 	need := srv.cfg.Need()
 	wctx, cancel := srv.cfg.WithTimeout(ctx, srv.cfg.Lease())
 	defer cancel()

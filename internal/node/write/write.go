@@ -168,7 +168,7 @@ func (c *call) again(ctx context.Context, v cluster.Version, err error) (bool, e
 	if !again || c.srv.isLasting(err) {
 		return false, err
 	}
-	defer trace.Begin(ctx).End(trace.Primary)
+	defer trace.Begin(ctx, trace.Primary).End()
 	if why := c.srv.tasks.Sleep(ctx, c.pause); why != nil {
 		return false, also(err, why)
 	}
