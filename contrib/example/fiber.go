@@ -14,7 +14,7 @@ import (
 // withFiber counts the visits of a session, at whichever host they arrive.
 func withFiber(h host) http.Handler {
 	app := fiber.New()
-	app.Use(session.New(session.Config{Storage: kvfiber.New(h.Node(), "sessions")}))
+	app.Use(session.New(session.Config{Storage: kvfiber.Sessions(h.Node(), "sessions")}))
 
 	app.Get("/fiber", func(c fiber.Ctx) error {
 		s := session.FromContext(c)

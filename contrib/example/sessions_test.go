@@ -44,7 +44,7 @@ func scsManagers() func(host) *scs.SessionManager {
 }
 
 func withFiber2(h host) http.Handler {
-	sessions := session.New(session.Config{Storage: kvfiber.New(h.Node(), "sessions")})
+	sessions := session.New(session.Config{Storage: kvfiber.Sessions(h.Node(), "sessions")})
 	app := fiber2.New()
 	app.Get("/fiber", func(c *fiber2.Ctx) error {
 		s, err := sessions.Get(c)

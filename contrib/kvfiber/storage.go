@@ -13,12 +13,24 @@ import (
 type Storage struct {
 	node    *kv.Node
 	secrets *adapt.Secrets
+	// ofSessions says that a deleted key cannot be set again.
+	ofSessions bool
 }
 
-// New returns a storage. All storages of a cluster that have the same name share their keys. Give
-// each middleware a name of its own.
+// Sessions returns a storage for the session middleware. A session that was deleted stays so for a
+// day, even if a request that began before the logout saves it. It has the same keys as a storage
+// of New with that name, so a service can change over without ending its sessions.
+func Sessions(n *kv.Node, name string) *Storage {
+	s := New(n, name)
+	s.ofSessions = true
+	return s
+}
+
+// New returns a storage in which a deleted key can be set again, as a cache needs it. For sessions,
+// use [Sessions]. All storages of a cluster that have the same name share their keys. Give each
+// middleware a name of its own.
 func New(n *kv.Node, name string) *Storage {
-	return &Storage{n, adapt.NewSecrets(n, "fiber", name)}
+	return &Storage{node: n, secrets: adapt.NewSecrets(n, "fiber", name)}
 }
 
 // GetWithContext returns the value of a key, or nil and no error if it has none.
@@ -38,18 +50,24 @@ func (s *Storage) SetWithContext(
 	if ttl < 0 {
 		return s.DeleteWithContext(ctx, key)
 	}
-	return s.secrets.Change(ctx, s.secrets.PlaceOf(key), nil, func(c adapt.Change) {
-		if ttl == 0 {
-			c.Set(value)
-		} else {
-			c.Set(value, kv.TTL(ttl))
-		}
-	})
+	var opts []kv.WriteOption
+	if ttl > 0 {
+		opts = append(opts, kv.TTL(ttl))
+	}
+	p := s.secrets.PlaceOf(key)
+	if s.ofSessions {
+		return s.secrets.SaveSession(ctx, p, value, opts...)
+	}
+	return s.secrets.Change(ctx, p, nil, func(c adapt.Change) { c.Set(value, opts...) })
 }
 
 // DeleteWithContext deletes the value of a key, if it has one.
 func (s *Storage) DeleteWithContext(ctx context.Context, key string) error {
-	return s.secrets.Change(ctx, s.secrets.PlaceOf(key), nil, func(c adapt.Change) { c.Delete() })
+	p := s.secrets.PlaceOf(key)
+	if s.ofSessions {
+		return s.secrets.EndSession(ctx, p)
+	}
+	return s.secrets.Change(ctx, p, nil, func(c adapt.Change) { c.Delete() })
 }
 
 // ResetWithContext deletes all keys of this name, and no others. What is set meanwhile may stay.

@@ -2,7 +2,6 @@ package kvscs
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -22,15 +21,6 @@ func New(n *kv.Node, name string) *Store {
 	return &Store{node: n, secrets: adapt.NewSecrets(n, "scs", name)}
 }
 
-// endedFor is how long a logout is remembered. It outlasts the requests that were under way.
-const endedFor = 24 * time.Hour
-
-// endedKey returns the key that says that a session has ended.
-func (s *Store) endedKey(p adapt.Place) []byte {
-	prefix := s.secrets.Hashed
-	return append([]byte(strings.TrimSuffix(prefix, "/")+"ended/"), p.Hashed[len(prefix):]...)
-}
-
 // FindCtx returns the data of a session. A token that is unknown, expired or malformed is no error.
 func (s *Store) FindCtx(ctx context.Context, token string) (data []byte, found bool, err error) {
 	return s.secrets.Get(ctx, token)
@@ -43,22 +33,12 @@ func (s *Store) CommitCtx(ctx context.Context, token string, data []byte, expiry
 	if !expiry.After(s.node.Now()) {
 		return s.DeleteCtx(ctx, token)
 	}
-	p := s.placeOf(token)
-	return s.secrets.Change(ctx, p, s.endedKey(p), func(c adapt.Change) {
-		if !c.Marked {
-			c.Set(data, kv.ExpireAt(expiry))
-		}
-	})
+	return s.secrets.SaveSession(ctx, s.placeOf(token), data, kv.ExpireAt(expiry))
 }
 
 // DeleteCtx ends a session for good, if there is one.
 func (s *Store) DeleteCtx(ctx context.Context, token string) error {
-	p := s.placeOf(token)
-	return s.secrets.Change(ctx, p, nil, func(c adapt.Change) {
-		if c.Delete() { // a logout must work in a full store, and frees as much as it takes
-			c.Tx.Set(s.endedKey(p), nil, kv.TTL(endedFor), kv.Reserved())
-		}
-	})
+	return s.secrets.EndSession(ctx, s.placeOf(token))
 }
 
 // Find is FindCtx without a context.
