@@ -35,7 +35,7 @@ type job struct {
 	endpoint, region, at, timeline, keyFile string
 	id, peers, dir, cluster                 string
 	dirKeyFile                              *string // nil without the flag
-	yes                                     bool
+	yes, unencrypted                        bool
 }
 
 func main() {
@@ -54,6 +54,7 @@ func main() {
 	flag.Func("encryption-key-file", "with -dir: encrypt it with the service's key in `FILE`",
 		func(name string) error { j.dirKeyFile = &name; return nil })
 	flag.BoolVar(&j.yes, "yes", false, "with -dir: accept a cut that is much older than TIME")
+	flag.BoolVar(&j.unencrypted, "unencrypted", false, "with -decrypt: write the data as plain text")
 	flag.Usage = func() {
 		fmt.Fprintln(os.Stderr, usage)
 		flag.PrintDefaults()
@@ -96,6 +97,10 @@ func (j job) run(ctx context.Context, archive, dir string) error {
 }
 
 func (j job) fetch(ctx context.Context, store kvarchive.Store, dir string) error {
+	if j.keyFile != "" && j.dirKeyFile == nil && !j.unencrypted {
+		return errors.New("the data would lie on the disk as plain text; give -unencrypted to " +
+			"accept that, or with -dir the service's -encryption-key-file")
+	}
 	at, err := kvarchive.ParseTime(j.at)
 	if err != nil {
 		return fmt.Errorf("-at: %w", err)

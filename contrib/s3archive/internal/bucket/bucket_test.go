@@ -31,6 +31,7 @@ func isolate(t *testing.T, role string) (home string) {
 	}))
 	t.Cleanup(roles.Close)
 	t.Setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", roles.URL)
+	t.Setenv("AWS_EC2_METADATA_SERVICE_ENDPOINT", roles.URL)
 	home = t.TempDir()
 	t.Setenv("HOME", home)
 	return home
