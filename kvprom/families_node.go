@@ -173,8 +173,7 @@ var storeFamilies = []family{
 			"below MaxMemory."},
 		always(func(s *kv.Status) float64 { return float64(s.Evicted) })},
 	{Definition{Topic: "Store", Name: "hessonite_expiry_lag_seconds", Type: Gauge,
-		Help: "How long the removal of the oldest expired entry is overdue. Readers never see an " +
-			"expired entry, even before it is removed."},
+		Help: "How long the removal of the oldest expired entry is overdue."},
 		always(func(s *kv.Status) float64 { return s.ExpiryLag.Seconds() })},
 }
 
