@@ -1,8 +1,9 @@
 package kvhost
 
 import (
-	"context"
+	"errors"
 	"fmt"
+	"net"
 	"path/filepath"
 	"slices"
 
@@ -10,14 +11,14 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/auth/secret"
-	"github.com/hessonite/kv/internal/clock/sched"
+	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/survey"
-	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
 
 // A host that has only a Dir runs alone. It is the one peer of a cluster, at an address that no
-// other host can have or dial. That address also marks its directory.
+// other host can have or dial. That address also marks its directory. Only processes on the same
+// machine reach it, through its sockets: see attach.go.
 
 const (
 	loneCluster = "local"
@@ -39,7 +40,9 @@ func (c *settings) nameLoneHost() error {
 	if c.Copies > 1 {
 		return invalid("Options.Copies is %d, and Options.Peers is empty", c.Copies)
 	}
-	return nil
+	var err error
+	c.loneDir, err = filepath.Abs(c.Dir)
+	return diskError(err)
 }
 
 // checkRanAlone refuses to run alone on a directory that has run with Peers. The program has then
@@ -79,17 +82,24 @@ func (h *Host) loneDoubt(v cluster.View) error {
 	return nil
 }
 
-// loneTransport reaches only its own host. As TCP does, it knows the secret, for Host.Admin, and
-// measures whether the process is starved, so that leases stretch.
+// loneTransport dials only its own host, and also accepts the streams of attached processes. As TCP
+// does, it knows the secret, for Host.Admin, and measures whether the process is starved, so that
+// leases stretch.
 type loneTransport struct {
 	transport.Transport
+	local   localTransport
 	secrets secret.List
-	meter   *sched.Meter
-	tasks   *wait.Tasks
+}
+
+// localTransport is the transport over the host's socket.
+type localTransport interface {
+	transport.Transport
+	cluster.DelayReporter
+	AcceptFrom(net.Listener)
 }
 
 func (c *settings) openLoneTransport() (_ transport.Transport, err error) {
-	t := &loneTransport{meter: sched.NewMeter()}
+	t := &loneTransport{}
 	if c.TLSFiles == (transport.TLSFiles{}) {
 		t.secrets, err = secret.Load(string(c.Secret))
 	}
@@ -100,20 +110,38 @@ func (c *settings) openLoneTransport() (_ transport.Transport, err error) {
 	if t.Transport, err = c.owner().unreachable(); err != nil {
 		return nil, err
 	}
-	t.tasks = wait.NewTasks()
-	t.tasks.Go(func(ctx context.Context) { t.meter.Run(ctx, func() {}) })
+	local, err := transport.ListenTCP(survey.LoneAddr, c.localOptions())
+	if err != nil {
+		return nil, errors.Join(err, t.Transport.Close())
+	}
+	t.local = local.(localTransport)
 	return t, nil
+}
+
+// localOptions returns the options of a transport over the socket of the lone host.
+func (c *settings) localOptions() transport.TCPOptions {
+	o := transport.TCPOptions{NodeID: cluster.NodeID(c.ID), ClusterID: c.Cluster, Logger: c.Logger}
+	private.Of(&o).Dir = c.loneDir
+	return o
+}
+
+// Handle implements transport.Transport.
+func (t *loneTransport) Handle(p transport.Protocol, h func(transport.Stream)) (remove func()) {
+	removeOwn := t.Transport.Handle(p, h)
+	removeLocal := t.local.Handle(p, h)
+	return func() {
+		removeLocal()
+		removeOwn()
+	}
 }
 
 // Secrets serves secret.Of.
 func (t *loneTransport) Secrets() secret.List { return t.secrets }
 
 // Delays implements cluster.DelayReporter.
-func (t *loneTransport) Delays() cluster.Delays { return cluster.Delays{Own: t.meter.Delay()} }
+func (t *loneTransport) Delays() cluster.Delays { return t.local.Delays() }
 
 // Close implements transport.Transport.
 func (t *loneTransport) Close() error {
-	t.tasks.Cancel()
-	t.tasks.Wait()
-	return t.Transport.Close()
+	return errors.Join(t.local.Close(), t.Transport.Close())
 }

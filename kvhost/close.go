@@ -31,7 +31,8 @@ const signOffTimeout = 2 * time.Second
 //
 //  1. The servers of [Serve] finish their requests, for at most 10 s. Behind a load balancer, they
 //     first go on serving for 6.5 s while /readyz fails.
-//  2. The other parts end, for at most 10 s. A worker of a queue gets its Grace on top.
+//  2. The other parts end, for at most 10 s. A worker of a queue gets its Grace on top. Then
+//     the sockets in Options.Dir go, and requests of kvctl there get a second to finish.
 //  3. The functions that Node().Go has started end, for at most 10 s.
 //  4. The primaries hand over, for at most 10 s.
 //  5. The nodes, the coordinator and the host's own transport close.
@@ -48,7 +49,12 @@ const signOffTimeout = 2 * time.Second
 // Options.Dir stays locked, and some goroutines stay, until the disk answers or the process ends.
 // Close does wait for a disk that is only slow.
 func (h *Host) Close() error {
-	h.closing.Do(func() { h.closeErr = h.shutdown() })
+	h.closing.Do(func() {
+		h.closeErr = h.shutdown()
+		if h.afterClose != nil {
+			h.afterClose()
+		}
+	})
 	return h.closeErr
 }
 
@@ -58,6 +64,7 @@ func (h *Host) shutdown() error {
 		hook.NodeOf(n).ExpectShutdown()
 	}
 	h.stopParts()
+	h.closeSockets()
 	hook.EndTasks(context.Background(), h.node)
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)

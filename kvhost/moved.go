@@ -37,6 +37,10 @@ func (c *settings) takeCopy(ctx context.Context) error {
 	if store, mixed := badger.MixedStore(o); !mixed || !c.hadAllData(store) {
 		return nil
 	}
+	if c.isGuest { // taking the copy may raise the feature level
+		return invalid("%s is a copy of a directory that was not closed; start the service first",
+			c.Dir)
+	}
 	const restore = "restore a backup with `kvctl restore -standalone -dir DIR BACKUP`"
 	e, err := badger.Open(ctx, o)
 	switch {

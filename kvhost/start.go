@@ -19,7 +19,8 @@ const operatorPoll = 250 * time.Millisecond
 // run. The parts are those of Options.Parts, and then those of the call. ctx bounds only the call:
 // the host runs until [Host.Close]. After an error nothing is left open. Start takes these steps:
 //
-//  1. It calls [Open]. Each [Serve] listens, and answers the probes and kvctl.
+//  1. It calls [Open]. Each [Serve] listens, and answers the probes and kvctl. If a command of
+//     [Attach] or kvctl has opened the stopped host's directory, Start first waits for its end.
 //  2. Once the store is ready, it calls Prepare of each part in turn, and waits through outages.
 //  3. It installs the routes of each Serve, and starts the Run of each part that has one.
 //
@@ -37,11 +38,30 @@ const operatorPoll = 250 * time.Millisecond
 // little less below 480 MiB. It stays after Close. GOMEMLIMIT=off prevents that.
 func Start(ctx context.Context, o Options, parts ...kv.Part) (*Host, error) {
 	o.Parts = slices.Concat(o.Parts, parts)
+	cfg, err := newConfig(Recommended(withDefaultLog(o)))
+	if err != nil {
+		return nil, err
+	}
+	return startHost(ctx, cfg)
+}
+
+// withDefaultLog gives the options the default log of Start.
+func withDefaultLog(o Options) Options {
 	if o.Log == nil && o.Logger == nil {
 		o.Log = slog.New(warningsOnly{slog.Default().Handler()})
 	}
+	return o
+}
+
+// startHost opens a host, and returns it when it is ready.
+func startHost(ctx context.Context, cfg settings) (*Host, error) {
 	budget.LimitHeap()
-	h, err := Open(ctx, Recommended(o))
+	admitGuests, err := cfg.awaitGuests(ctx)
+	if err != nil {
+		return nil, err
+	}
+	h, err := openHost(ctx, cfg)
+	admitGuests()
 	if err != nil {
 		return nil, err
 	}

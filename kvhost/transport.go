@@ -65,6 +65,9 @@ func (c *settings) listen() (transport.Transport, error) {
 	if c.alone {
 		return c.openLoneTransport()
 	}
+	if c.loneDir != "" {
+		return transport.NewTCPClient(c.localOptions())
+	}
 	o := transport.TCPOptions{
 		NodeID: cluster.NodeID(c.ID), ClusterID: c.Cluster, Advertise: c.Advertise,
 		Secret: c.Secret, TLSFiles: c.TLSFiles, Logger: c.Logger,

@@ -72,7 +72,9 @@ func (t *tcpTransport) receive(e *entrant) {
 	}
 	t.count.handshakes.Add(-1)
 	<-t.slots
-	if refused {
+	// kvhost.Attach connects and leaves, to see whether the host listens.
+	isProbe := reason == RefusedLeft && t.o.localDir() != ""
+	if refused && !isProbe {
 		t.refusals.log(t.o.Logger, e.raw.RemoteAddr(), reason, err)
 	}
 }

@@ -15,6 +15,9 @@ import (
 // certificate: if that does not name NodeID, the client introduces itself by the first name in it.
 // A client does not report its scheduling delay, which would stretch the cluster's time-outs.
 func NewTCPClient(o TCPOptions) (Transport, error) {
+	if o.localDir() != "" {
+		return newLocal("", o), nil
+	}
 	err := o.Validate()
 	if o.Advertise != "" {
 		err = errors.Join(err, errors.New("a client has no address: leave Advertise empty"))

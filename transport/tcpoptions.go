@@ -84,6 +84,9 @@ type TCPOptions struct {
 	// open port. Default: no log.
 	Logger hclog.Logger
 
+	//lint:ignore U1000 package private reaches it through its methods
+	localLink
+
 	client bool // see NewTCPClient
 	// resolver is set by tests, in place of net.DefaultResolver.
 	resolver interface {

@@ -50,4 +50,9 @@ type Host struct {
 	Refusal   func() error                  // see config.Config.Refusal
 	// RaiseLevel raises the feature level at once for some pending work, if the host may do that.
 	RaiseLevel func(ctx context.Context, pending string) (hasRisen bool)
+	// Guest says that a maintenance command has opened the directory of a stopped host.
+	Guest bool
+	// MayRun is set on a lone host, and in the processes that are attached to one. It reports whether
+	// a node is that host's, or that of an attached process which has not ended.
+	MayRun func(node string) bool
 }

@@ -13,12 +13,16 @@ import (
 )
 
 const helpFooter = `
+On the machine of a host, give its directory with -dir, as the user of the
+service or as root. From elsewhere, give addresses and a token.
+
 An address is HOST:PORT, or the URL at which the service has its admin handler.
 Give those of all hosts: some commands must run at the node that they name. The
 token may also be in KVCTL_TOKEN. Without a token, kvctl derives one from the
 cluster's HESSONITE_SECRET, which kvhost.Serve does not accept.
 
 Examples:
+  kvctl status -dir data
   export KVCTL_ADDR=127.0.0.1:8001,127.0.0.1:8002 KVCTL_TOKEN=$(cat token)
   kvctl status
   kvctl help failover
@@ -63,10 +67,21 @@ func explain(w io.Writer, cmd console.Command) {
 	own, _ := console.Command{Asks: cmd.Asks, Setup: cmd.Setup}.Flags(&console.Console{})
 	listFlags(w, "Flags", own)
 	if cmd.Online {
-		listFlags(w, "Connection", connectionFlags())
+		listFlags(w, "Connection", withoutFlagsOf(own, connectionFlags()))
 	}
 	examples := strings.ReplaceAll(strings.TrimSpace(cmd.Examples), "\n", "\n  ")
 	fmt.Fprintf(w, "\nExamples:\n  %s\n", examples)
+}
+
+// withoutFlagsOf returns the flags of set to which a command's own flags give no other meaning.
+func withoutFlagsOf(own, set *flag.FlagSet) *flag.FlagSet {
+	rest := flag.NewFlagSet(set.Name(), flag.ContinueOnError)
+	set.VisitAll(func(f *flag.Flag) {
+		if own.Lookup(f.Name) == nil {
+			rest.Var(f.Value, f.Name, f.Usage)
+		}
+	})
+	return rest
 }
 
 func listFlags(w io.Writer, title string, set *flag.FlagSet) {

@@ -25,7 +25,8 @@ const (
 
 // Client talks to the admin handlers of one cluster.
 type Client struct {
-	addrs     []string // URLs
+	addrs     []string // URLs, or the path of a socket
+	isLocal   bool     // see local.go
 	token     string
 	transport http.RoundTripper
 	lastGood  atomic.Int64 // index in addrs
@@ -55,7 +56,7 @@ func (cl *Client) Send(
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
 	})
-	r, err := http.NewRequestWithContext(ctx, method, addr+admin.Prefix+route, body)
+	r, err := http.NewRequestWithContext(ctx, method, cl.urlOf(addr)+admin.Prefix+route, body)
 	if err != nil {
 		return nil, unsentError{err}
 	}

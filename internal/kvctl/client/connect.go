@@ -16,8 +16,12 @@ const dialTimeout = 5 * time.Second
 
 // Connect returns a client by the flags and the environment. It dials nothing yet.
 func Connect(c *console.Console) (*Client, error) {
+	if c.Dir() != "" {
+		return connectLocally(c)
+	}
 	if len(c.Addresses()) == 0 {
-		return nil, console.Usagef("no address: give -addr, or set KVCTL_ADDR")
+		return nil, console.Usagef("no address: give -addr, or set KVCTL_ADDR; on the machine of " +
+			"a host, -dir with its directory will do")
 	}
 	config, err := c.TLSConfig()
 	if err != nil {

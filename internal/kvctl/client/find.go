@@ -113,8 +113,12 @@ func (cl *Client) FindNode(ctx context.Context, node string) (string, error) {
 		return nil, fmt.Errorf("it runs %s", console.Escape(strings.Join(ids, ", ")))
 	})
 	if err != nil && others.Load() {
-		err = fmt.Errorf("this must run at node %q; check the ID and that the node runs, or add "+
-			"its address to -addr\n%w", node, err)
+		remedy := "add its address to -addr"
+		if cl.isLocal {
+			remedy = "run kvctl on its host"
+		}
+		err = fmt.Errorf("this must run at node %q; check the ID and that the node runs, or %s\n%w",
+			node, remedy, err)
 	}
 	return addr, err
 }

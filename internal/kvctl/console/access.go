@@ -25,16 +25,21 @@ const maxSecret = 4096
 // because other users can read a command line.
 type access struct {
 	addrs                    []string
+	dir                      string
 	tokenFile, ca, cert, key string
 	timeout                  time.Duration
 }
 
-// define adds the flags of a connection to f.
+// define adds the flags of a connection to f. A command may have given -dir another meaning.
 func (a *access) define(f *flag.FlagSet) {
 	f.Func("addr", "`ADDRESSES` of the services, with commas (KVCTL_ADDR)", func(s string) error {
 		a.addrs = append(a.addrs, s)
 		return nil
 	})
+	if f.Lookup("dir") == nil {
+		// An empty name, from a variable that was not set, must not lead to the environment's cluster.
+		f.Func("dir", "the `DIR` of a host on this machine; needs no token", NonEmpty(&a.dir))
+	}
 	f.StringVar(&a.tokenFile, "token-file", "", "`FILE` with the token (KVCTL_TOKEN_FILE)")
 	f.StringVar(&a.ca, "ca", "", "`FILE` with the servers' authority (KVCTL_CA)")
 	f.StringVar(&a.cert, "cert", "", "`FILE` with a client certificate (KVCTL_CERT)")
@@ -50,6 +55,9 @@ func (c *Console) Addresses() []string {
 	}
 	return strings.Fields(strings.ReplaceAll(list, ",", " "))
 }
+
+// Dir returns the directory of -dir, or "". It takes precedence over the environment's addresses.
+func (c *Console) Dir() string { return c.access.dir }
 
 // HasAddrFlag reports whether the command line has -addr, even an empty one.
 func (c *Console) HasAddrFlag() bool { return c.access.addrs != nil }

@@ -35,13 +35,14 @@ func NoFlags(a Action) func(*flag.FlagSet) Action { return func(*flag.FlagSet) A
 func (cmd Command) Flags(c *Console) (*flag.FlagSet, Action) {
 	f := flag.NewFlagSet(cmd.Name, flag.ContinueOnError)
 	f.SetOutput(io.Discard)
+	action := cmd.Setup(f)
 	if cmd.Online {
 		c.access.define(f)
 	}
 	if cmd.Asks {
 		f.BoolVar(&c.yes, "yes", false, "do not ask")
 	}
-	return f, cmd.Setup(f)
+	return f, action
 }
 
 // ArgsIn returns the words after the command's name, if they begin with that.

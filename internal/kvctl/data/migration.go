@@ -16,8 +16,8 @@ import (
 
 const aboutMigrationCommands = `
 
-It asks first. If it is interrupted, repeat it. For a single host that is
-stopped, give -dir, as the user of the service.`
+It asks first. If it is interrupted, repeat it. With -dir, it also works on a
+single host that is stopped. Run it as the user of the service then.`
 
 // MigrationCommands returns the commands with which an operator decides about a migration.
 func MigrationCommands() []console.Command {
@@ -53,7 +53,6 @@ func migrationCommand(verb admin.MigrationVerb, summary, about string) console.C
 		Examples: fmt.Sprintf("kvctl migration %s accounts fill-plan", verb),
 		Setup: func(f *flag.FlagSet) console.Action {
 			j := migrationJob{command: admin.MigrationCommand{Verb: verb}}
-			f.Func("dir", "the `DIR` of a single host that is stopped", console.NonEmpty(&j.dir))
 			j.keys.Define(f)
 			return j.run
 		},
@@ -63,7 +62,6 @@ func migrationCommand(verb admin.MigrationVerb, summary, about string) console.C
 // migrationJob is one run of a command of `kvctl migration`.
 type migrationJob struct {
 	command admin.MigrationCommand
-	dir     string
 	keys    console.DirKeys
 }
 
@@ -78,10 +76,10 @@ func (j *migrationJob) run(ctx context.Context, c *console.Console, args []strin
 	}
 	j.command.Table = args[0]
 	j.command.Name = args[1]
-	if j.dir == "" {
+	if c.HasAddrFlag() || !client.IsStopped(ctx, c) {
 		return j.runOnline(ctx, c)
 	}
-	n, store, err := offline.OpenSingle(ctx, j.dir, j.keys)
+	n, store, err := offline.OpenSingle(ctx, c.Dir(), j.keys)
 	if err != nil {
 		return err
 	}

@@ -16,21 +16,33 @@ import (
 )
 
 // Origin has the flags that say what a command reads. Without them, that is the running cluster.
+// With -dir it is the host that runs there, or else the files that it has left. An Origin on which
+// Define was not called reads only a running cluster.
 type Origin struct {
-	dir, backup string
+	backup string
 	backup.Choice
+
+	takesDir bool   // the command may read the files in -dir, and has not yet found out whether to
+	dir      string // of a stopped host or node, whose files the command reads
 }
 
-// Define adds the flags to f.
+// Define adds the flags to f. The command must be Online, which gives it -dir.
 func (o *Origin) Define(f *flag.FlagSet) {
+	o.takesDir = true
 	// An empty name, from a variable that was not set, must not lead to the running cluster.
-	f.Func("dir", "read the `DIR` of a stopped host or node", console.NonEmpty(&o.dir))
 	f.Func("backup", "read the backup or archive in `DIR`", console.NonEmpty(&o.backup))
 	o.Choice.Define(f, "read the archive as it was at `TIME`")
 }
 
-// ReadsFiles reports whether the flags name a directory or a backup, and so not the cluster.
-func (o *Origin) ReadsFiles() bool { return o.dir != "" || o.backup != "" }
+// ReadsFiles reports whether the command reads a backup or a stopped host, and so not the cluster.
+// The first call decides, so that all reads of a command have one origin.
+func (o *Origin) ReadsFiles(ctx context.Context, c *console.Console) bool {
+	if o.takesDir && client.IsStopped(ctx, c) {
+		o.dir = c.Dir()
+	}
+	o.takesDir = false
+	return o.dir != "" || o.backup != ""
+}
 
 // Read calls f with the pages of the answer to a query.
 func (o *Origin) Read(
@@ -48,13 +60,13 @@ type reading struct {
 // readAll answers one query after the other. It reads files once for all of them.
 func (o *Origin) readAll(ctx context.Context, c *console.Console, readings ...reading) error {
 	switch {
-	case (o.dir != "" && o.backup != "") || (o.ReadsFiles() && c.HasAddrFlag()):
+	case (c.Dir() != "" && o.backup != "") || (c.Dir()+o.backup != "" && c.HasAddrFlag()):
 		return console.Usagef("give only one of -addr, -dir and -backup")
 	case o.backup == "" && o.At+o.Timeline+o.KeyFile != "":
 		return console.Usagef("-at, -timeline and -decrypt need -backup")
-	case o.dir == "" && o.DirKeys != nil:
+	case c.Dir() == "" && o.DirKeys != nil:
 		return console.Usagef("-%s needs -dir; for a backup, give -decrypt", console.DirKeyFlag)
-	case o.ReadsFiles():
+	case o.ReadsFiles(ctx, c):
 		return o.readOffline(ctx, c, readings)
 	}
 	d, err := client.ConnectData(ctx, c)
@@ -127,7 +139,7 @@ func (o *Origin) readDir(ctx context.Context, c *console.Console, s *offline.Sel
 	}
 	var slots cluster.SlotSet
 	for _, dir := range nodes {
-		found, err := s.ReadNode(ctx, dir, view, o.DirKeys)
+		found, err := s.ReadNode(ctx, o.dir, dir, view, o.DirKeys)
 		if err != nil {
 			return err
 		}

@@ -237,7 +237,7 @@ func jobListCommand(only rawqueue.State, cmd console.Command) console.Command {
 			if err := lines.end(); err != nil {
 				return err
 			}
-			if lines.printed > 0 || o.ReadsFiles() {
+			if lines.printed > 0 || o.ReadsFiles(ctx, c) {
 				return nil
 			}
 			return explainNoJobs(ctx, c, args, only == rawqueue.IsDead)

@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/kvctl/scratch"
+	"github.com/hessonite/kv/internal/presence"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
@@ -39,8 +40,9 @@ func ViewOf(ctx context.Context, voter string) cluster.View {
 
 // ReadNode adds the data of a stopped node to the selection. If view has groups, only the slots of
 // the node's group count. Opening a store changes its files, so ReadNode opens a temporary copy.
+// hostDir is the directory that the service opens: dir itself, or the one above.
 func (s *Selection) ReadNode(
-	ctx context.Context, dir string, view cluster.View, secrets [][]byte,
+	ctx context.Context, hostDir, dir string, view cluster.View, secrets [][]byte,
 ) (found Node, err error) {
 	keys, err := crypt.NewKeys(secrets...)
 	if err != nil {
@@ -55,7 +57,7 @@ func (s *Selection) ReadNode(
 	if key != nil {
 		keys = crypt.Keys{key}
 	}
-	copied, err := copyNode(ctx, dir)
+	copied, err := copyNode(ctx, hostDir, dir)
 	if err != nil {
 		return found, err
 	}
@@ -117,16 +119,28 @@ func (s *Selection) readShard(
 }
 
 // copyNode copies the directory of a node. It holds the directory's lock meanwhile, so that no
-// process starts to use it.
-func copyNode(ctx context.Context, dir string) (string, error) {
+// process starts to use it. It is a guest of hostDir, so that a service waits instead of failing.
+func copyNode(ctx context.Context, hostDir, dir string) (string, error) {
+	leave, err := presence.EnterAsGuest(hostDir)
+	if err != nil {
+		return "", inUseError(hostDir)
+	}
+	defer leave()
 	if _, err := os.Stat(filepath.Join(dir, datadir.LockFile)); !errors.Is(err, fs.ErrNotExist) {
 		lock, err := datadir.Lock(dir)
 		if errors.Is(err, storage.ErrLocked) {
-			return "", fmt.Errorf("%s is in use; ask the running process, with -addr", dir)
+			return "", inUseError(dir)
 		}
 		if err == nil { // it fails on a disk that is read-only
 			defer datadir.Unlock(lock)
 		}
 	}
 	return scratch.Copy(ctx, dir, datadir.AsidePrefix, datadir.FormerHostPrefix, "lost+found")
+}
+
+// inUseError is for a directory that is locked, although no host listens at its socket.
+func inUseError(dir string) error {
+	return fmt.Errorf("%s is in use by a process that has no socket there; if that is a "+
+		"maintenance command, or a service that starts or stops, try again; otherwise ask the "+
+		"running process, with -addr", dir)
 }

@@ -75,7 +75,9 @@ func copyDir(from, to string) error {
 		if d.IsDir() {
 			return os.MkdirAll(filepath.Join(to, rel), 0o700)
 		}
-		files = append(files, rel)
+		if d.Type() != fs.ModeSocket { // a running host has sockets, which cannot be read
+			files = append(files, rel)
+		}
 		return nil
 	})
 	if err != nil {
