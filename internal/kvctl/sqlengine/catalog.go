@@ -129,6 +129,22 @@ func readCatalog(ctx context.Context, schema string, read Source) ([]*Table, err
 	return tables, nil
 }
 
+// findUnprepared returns a table that has nothing but records, or nil.
+func findUnprepared(ctx context.Context, schema, name string, read Source) (t *Table, _ error) {
+	records := []byte(layoutOf(name).Records())
+	q := admin.Query{Prefixes: []admin.KeyPrefix{records}, Limit: 1, KeysOnly: true}
+	err := read(ctx, q, func(p admin.Page) error {
+		for _, e := range p.List {
+			layout, _ := format.Locate(e.Key)
+			t = new(declarations).table(schema, name)
+			t.sqlName = name
+			t.Partitioned = layout.Partitioned
+		}
+		return nil
+	})
+	return t, err
+}
+
 // add takes a garbled entry for an empty one. The table then has fewer columns, and the statements
 // on other tables still work.
 func (d *declarations) add(layout format.Layout, e admin.Entry) {

@@ -70,11 +70,7 @@ func (s *Statement) copySchema(ctx context.Context, schema string) (err error) {
 	if q.Prefixes == nil {
 		return nil
 	}
-	read := s.options.Main
-	if schema == pastSchema {
-		read = s.options.Past
-	}
-	return read(ctx, q, func(p admin.Page) error { return s.load(p, loaders) })
+	return s.source(schema)(ctx, q, func(p admin.Page) error { return s.load(p, loaders) })
 }
 
 func (s *Statement) load(p admin.Page, loaders map[string]*loader) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/hessonite/kv/internal/jsonvalue"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // virtualTable is a Table as one statement uses it.
@@ -34,7 +35,7 @@ func (s *Statement) createTables(ctx context.Context) error {
 	if err := s.db.CreateModule("kv", s.connect, s.connect); err != nil {
 		return err
 	}
-	if err := s.createSchema(ctx, mainSchema, s.options.Main); err != nil {
+	if err := s.createSchema(ctx, mainSchema); err != nil {
 		return err
 	}
 	if s.options.Past == nil {
@@ -43,24 +44,55 @@ func (s *Statement) createTables(ctx context.Context) error {
 	if err := s.db.Exec("ATTACH ':memory:' AS " + pastSchema); err != nil {
 		return err
 	}
-	return s.createSchema(ctx, pastSchema, s.options.Past)
+	return s.createSchema(ctx, pastSchema)
 }
 
-func (s *Statement) createSchema(ctx context.Context, schema string, read Source) error {
-	tables, err := readCatalog(ctx, schema, read)
+func (s *Statement) createSchema(ctx context.Context, schema string) error {
+	tables, err := readCatalog(ctx, schema, s.source(schema))
 	if err != nil {
 		return err
 	}
 	for _, t := range tables {
-		s.tables = append(s.tables, &virtualTable{Table: t, statement: s,
-			copyName: "copy" + strconv.Itoa(len(s.tables)), used: make([]bool, len(t.Columns))})
-		err := s.db.Exec(fmt.Sprintf("CREATE VIRTUAL TABLE %s.%s USING kv", schema,
-			sqlite3.QuoteIdentifier(t.sqlName)))
-		if err != nil {
+		if err := s.createTable(t); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// source returns nil for a schema that is none of the store.
+func (s *Statement) source(schema string) Source {
+	return map[string]Source{mainSchema: s.options.Main, pastSchema: s.options.Past}[schema]
+}
+
+func (s *Statement) createTable(t *Table) error {
+	s.tables = append(s.tables, &virtualTable{Table: t, statement: s,
+		copyName: "copy" + strconv.Itoa(len(s.tables)), used: make([]bool, len(t.Columns))})
+	return s.db.Exec(fmt.Sprintf("CREATE VIRTUAL TABLE %s.%s USING kv", t.Schema,
+		sqlite3.QuoteIdentifier(t.sqlName)))
+}
+
+// createUnprepared makes the table that an error of SQLite misses, if that has records. A table
+// without indexes works without Prepare, and the catalog does not list it then.
+func (s *Statement) createUnprepared(ctx context.Context, cause error) (created bool, _ error) {
+	_, name, _ := strings.Cut(cause.Error(), "no such table: ")
+	schema, rest, _ := strings.Cut(name, ".")
+	if s.source(schema) != nil {
+		name = rest
+	} else {
+		schema = mainSchema
+	}
+	if !format.IsName(name) || s.table(schema, name) != nil {
+		return false, nil
+	}
+	t, err := findUnprepared(ctx, schema, name, s.source(schema))
+	if t == nil || err != nil {
+		return false, err
+	}
+	if err := s.db.SetAuthorizer(nil); err != nil {
+		return false, err
+	}
+	return true, s.createTable(t)
 }
 
 // table returns the virtual table with a name in SQL, or nil.

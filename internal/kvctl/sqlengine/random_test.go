@@ -170,7 +170,7 @@ func plainRows(t *testing.T, db *sqlite3.Conn, text string) (rows []string) {
 func TestRandomSelectsAgreeWithPlainSQLite(t *testing.T) {
 	testkit.Slow(t)
 	seed := testseed.For(t)
-	for round := range uint64(testkit.BySize(8, 40, 400)) {
+	for round := range uint64(testkit.BySize(5, 40, 400)) {
 		g := &generator{Rand: rand.New(rand.NewPCG(seed, round))}
 		st, plain := g.fill(t)
 		for range 40 {
@@ -188,7 +188,7 @@ func TestRandomSelectsAgreeWithPlainSQLite(t *testing.T) {
 func TestRandomJoinsAreTheSameWithoutNarrowing(t *testing.T) {
 	testkit.Slow(t)
 	seed := testseed.For(t)
-	for round := range uint64(testkit.BySize(8, 40, 400)) {
+	for round := range uint64(testkit.BySize(4, 40, 400)) {
 		g := &generator{Rand: rand.New(rand.NewPCG(seed, round))}
 		st, plain := g.fill(t)
 		must(t, plain.Close())

@@ -89,7 +89,15 @@ func (s *Statement) prepare(ctx context.Context) (err error) {
 	if err := s.listColumns(); err != nil {
 		return err
 	}
-	return s.compile()
+	for {
+		cause := s.compile()
+		if cause == nil {
+			return nil
+		}
+		if created, err := s.createUnprepared(ctx, cause); !created || err != nil {
+			return cmp.Or(err, cause)
+		}
+	}
 }
 
 // open returns a temporary database. Its files are unlinked, and encrypted with a random key. Each
@@ -152,6 +160,12 @@ func (s *Statement) advise(message string) string {
 			if fold(column) == name || strings.HasSuffix(fold(column), "."+name) ||
 				strings.HasPrefix(fold(column), `"`+name+`"`) {
 				return "; " + why
+			}
+		}
+		for _, t := range s.tables {
+			if len(t.Columns) == firstField && hasWord(s.tokens, fold(t.Name)) {
+				return "; table " + t.label() + " has a codec, or no program has prepared it, so its " +
+					"fields are no columns: try _json ->> 'Field'"
 			}
 		}
 	}

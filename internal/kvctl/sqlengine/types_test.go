@@ -168,6 +168,16 @@ func TestTableWithACodecHasOnlyHiddenColumns(t *testing.T) {
 	expect(t, Options{Main: st.read}, map[string]string{"SELECT * FROM t": "k#|x'ff01'"})
 }
 
+func TestTableThatNoProgramHasPrepared(t *testing.T) {
+	st := &store{}
+	st.putVersion("t", 0, `{"N":1}`, "k")
+	expect(t, Options{Main: st.read, Past: st.read}, map[string]string{
+		"SELECT t._json ->> 'N', old._id FROM t JOIN past.t AS old USING (_id)": "1|k#",
+		"SELECT n FROM t": "!no program has prepared it",
+		"SELECT * FROM u": "!no such table",
+	})
+}
+
 // v0.9 stores no description.
 func TestColumnsOfAnOlderRelease(t *testing.T) {
 	st := items()
