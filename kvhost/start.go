@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/storage/badger/budget"
 )
 
 // operatorPoll is how often Start looks whether an operator has helped.
@@ -32,10 +31,6 @@ const operatorPoll = 250 * time.Millisecond
 // Without Options.Log and Options.Logger, the host logs warnings and errors to slog.Default(). An
 // ordinary start or stop has none. A start that takes ten seconds logs what it waits for, and
 // repeats that about once a minute.
-//
-// If the process has no memory limit for Go, Start sets one, so that the collector runs before the
-// kernel kills the process. It is nine tenths of the container's or the machine's memory, and a
-// little less below 480 MiB. It stays after Close. GOMEMLIMIT=off prevents that.
 func Start(ctx context.Context, o Options, parts ...kv.Part) (*Host, error) {
 	o.Parts = slices.Concat(o.Parts, parts)
 	cfg, err := newConfig(Recommended(withDefaultLog(o)))
@@ -55,7 +50,6 @@ func withDefaultLog(o Options) Options {
 
 // startHost opens a host, and returns it when it is ready.
 func startHost(ctx context.Context, cfg settings) (*Host, error) {
-	budget.LimitHeap()
 	admitGuests, err := cfg.awaitGuests(ctx)
 	if err != nil {
 		return nil, err

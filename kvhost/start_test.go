@@ -14,22 +14,15 @@ import (
 	"github.com/hessonite/kv/kvhttp"
 )
 
-func TestOnlyStartSetsGosMemoryLimit(t *testing.T) {
+func TestOpenSetsGosMemoryLimit(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "")
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(math.MaxInt64))
 	withHosts(t, func(c *hosts) {
 		h, err := Open(c.within(time.Minute), c.loneOptions())
 		must(c.T, err)
 		must(c.T, h.Close())
-		if limit := debug.SetMemoryLimit(-1); limit != math.MaxInt64 {
-			c.Errorf("Open has set a limit of %d bytes", limit)
-		}
-
-		h, err = Start(c.within(time.Minute), c.loneOptions())
-		must(c.T, err)
-		must(c.T, h.Close())
 		if debug.SetMemoryLimit(-1) == math.MaxInt64 {
-			c.Error("Start has set no limit")
+			c.Error("Open has set no limit")
 		}
 	})
 }
