@@ -17,15 +17,26 @@ import (
 //
 // The directory appears only when it is complete, checked and flushed. If it exists, the error
 // matches fs.ErrExist. The directory above it must exist.
+//
+// Its files are not encrypted. So if a host encrypts its data, BackupDir fails with ErrInvalid
+// unless it gets [Unencrypted]. With [BuildOn] it only logs a warning, because that series of
+// backups may be the only one. For encrypted backups, use package kvarchive or `kvctl backup`.
 func BackupDir(ctx context.Context, n *Node, dir string, opts ...BackupOption) (err error) {
-	var earlier backupset.Set
+	var c backupConfig
 	for _, o := range opts {
-		if earlier, err = backupset.Read(ctx, o.earlierDir()); err == nil && earlier.Key != "" {
+		o.applyBackup(&c)
+	}
+	var earlier backupset.Set
+	if c.earlierDir != nil {
+		if earlier, err = backupset.Read(ctx, *c.earlierDir); err == nil && earlier.Key != "" {
 			err = fmt.Errorf("%w: %w", ErrInvalid, backupset.ErrPlain)
 		}
 		if err != nil {
 			return fmt.Errorf("kv: the backup to build on: %w", err)
 		}
+	}
+	if err := c.checkReadable(ctx, n); err != nil {
+		return err
 	}
 	fill := func(d *backupset.Draft) error {
 		d.Cut, d.Placement = true, n.View().Placement
@@ -44,16 +55,50 @@ func BackupDir(ctx context.Context, n *Node, dir string, opts ...BackupOption) (
 }
 
 // BackupOption changes one BackupDir.
-type BackupOption interface{ earlierDir() string }
+type BackupOption interface{ applyBackup(*backupConfig) }
 
-type buildOn string
+type backupConfig struct {
+	earlierDir  *string
+	unencrypted bool
+}
 
-func (b buildOn) earlierDir() string { return string(b) }
+type backupOption func(*backupConfig)
+
+func (o backupOption) applyBackup(c *backupConfig) { o(c) }
+
+// checkReadable refuses a new series of backups that would show what the hosts encrypt.
+func (c backupConfig) checkReadable(ctx context.Context, n *Node) error {
+	if c.unencrypted {
+		return nil
+	}
+	found, err := n.n.Survey(ctx)
+	if err != nil {
+		return exported(err)
+	}
+	const advice = "the hosts encrypt their data, and anybody can read the files of BackupDir; " +
+		"use package kvarchive with a Cipher, or pass kv.Unencrypted"
+	switch encrypts, err := found.Encrypts(); {
+	case err != nil && c.earlierDir == nil:
+		return exported(err)
+	case encrypts && c.earlierDir == nil:
+		return fmt.Errorf("%w: %s", ErrInvalid, advice)
+	case encrypts:
+		n.n.Logger().Warn(advice)
+	}
+	return nil
+}
+
+// Unencrypted lets BackupDir write its readable files although the hosts encrypt their data.
+func Unencrypted() BackupOption {
+	return backupOption(func(c *backupConfig) { c.unencrypted = true })
+}
 
 // BuildOn makes BackupDir fetch only what has changed since the backup in dir, where that is
 // possible. It checks the files of dir, and links or copies them. So any backup can be deleted at
 // any time.
-func BuildOn(dir string) BackupOption { return buildOn(dir) }
+func BuildOn(dir string) BackupOption {
+	return backupOption(func(c *backupConfig) { c.earlierDir = &dir })
+}
 
 // BackupCluster writes a file for each group that has slots, all as they were at one moment of the
 // call. So they hold every write that was acknowledged before the call, and each transaction wholly

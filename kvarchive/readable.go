@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/hook"
-	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/internal/wait"
 )
 
@@ -67,25 +66,13 @@ func (h *holder) exists(ctx context.Context) (bool, error) {
 	return false, nil
 }
 
-// isDataEncrypted asks all nodes, because this one may be a worker, or lack a key. Only the
-// primaries must answer, as they must for a cut.
+// isDataEncrypted asks all nodes, because this one may be a worker, or lack a key.
 func (a *archive) isDataEncrypted(ctx context.Context) (bool, error) {
 	r, err := hook.NodeOf(a.node).Survey(ctx)
 	if err != nil {
 		return false, err
 	}
-	for _, answer := range r.Answers {
-		if answer.KeyID != "" && answer.KeyID != survey.NoKey {
-			return true, nil
-		}
-	}
-	for _, g := range r.View.Groups {
-		if err := r.Answers[g.Primary.Node].Err; err != nil {
-			return false, fmt.Errorf("asking %s whether it encrypts its data: %w", g.Primary.Node,
-				err)
-		}
-	}
-	return false, nil
+	return r.Encrypts()
 }
 
 // keepAskingForKeys reports an archive that shows encrypted data.

@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/rawqueue"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/kvhost/internal/mux"
 	"github.com/hessonite/kv/transport"
@@ -32,6 +33,9 @@ type GroupBackup struct {
 // cluster, and their slots must add up to all. The other peers read no file. They note that they
 // must bootstrap no cluster, so the hosts may start in any order. It is also enough to call Restore
 // on that one peer, if it then runs before the others start with empty directories.
+//
+// If Options.Cluster is not the name of the backup's cluster, the data counts as a copy for staging:
+// all jobs are paused until `kvctl jobs resume -all` or kvqueue.ResumeAll.
 //
 // If Options.Copies is set, the new cluster gets these Copies, Spread and SplitFloor. Otherwise it
 // gets those with which the hosts start.
@@ -209,6 +213,10 @@ func (h *Host) restoreGroups(ctx context.Context, groups []GroupBackup) error {
 			err = fmt.Errorf("%w: another group holds slots %s too", kv.ErrBadBackup, twice)
 		default:
 			_, err = n.AssignSlots(ctx, result.Slots, kv.Adopt(), kv.GroupName(g.Name))
+		}
+		isCopy := result.Cluster != h.cfg.Cluster
+		if err == nil && isCopy && result.Slots.Has(cluster.KeySlot([]byte(rawqueue.AllPaused))) {
+			err = rawqueue.PauseAll(ctx, n)
 		}
 		if err == nil {
 			err = n.Close() // so that the memory does not grow with the number of groups

@@ -108,6 +108,9 @@ func (c *consumer) openAndServe(ctx context.Context) error {
 		if err := c.noteType(ctx); err != nil {
 			return err
 		}
+		if err := c.awaitResumeAll(ctx); err != nil {
+			return err
+		}
 	}
 	m, err := c.openCache(ctx)
 	if err != nil {

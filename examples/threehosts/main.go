@@ -38,7 +38,7 @@ const (
 )
 
 type config struct {
-	id, peers, listen, dir, http, tls string
+	cluster, id, peers, listen, dir, http, tls string
 
 	advertise, zone   string
 	spread            bool
@@ -52,6 +52,7 @@ func main() {
 	flag.StringVar(&c.id, "id", "", "this node, by its ID in -peers")
 	flag.StringVar(&c.peers, "peers", "", "all three nodes: n1=HOST:PORT,n2=HOST:PORT,n3=HOST:PORT")
 	flag.StringVar(&c.listen, "listen", "", "where to accept other nodes (default: by -peers)")
+	flag.StringVar(&c.cluster, "cluster", "orders", "name of the cluster")
 	flag.StringVar(&c.dir, "dir", "", "directory for this node's data")
 	flag.StringVar(&c.http, "http", "127.0.0.1:8001", "address for clients")
 	flag.StringVar(&c.tls, "tls", "", "directory with ca.pem, ID.pem and ID.key, not a secret")
@@ -75,7 +76,7 @@ func main() {
 // run is the service, until ctx ends.
 func run(ctx context.Context, c config) error {
 	h, err := kvhost.Open(ctx, kvhost.Recommended(c.tuned(kvhost.Options{
-		Cluster: "orders", ID: c.id, Dir: c.dir, Peers: strings.Split(c.peers, ","),
+		Cluster: c.cluster, ID: c.id, Dir: c.dir, Peers: strings.Split(c.peers, ","),
 		Listen: c.listen, TLSFiles: c.tlsFiles(), Log: slog.Default(),
 	})))
 	if err != nil {

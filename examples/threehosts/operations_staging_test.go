@@ -47,6 +47,7 @@ func copyFromDirectory(d *drill) {
 	must(d.T, dircopy.Copy(filepath.Join(d.dir, "n3"), filepath.Join(d.dir, "n8")))
 	d.start("n3")
 	d.do(d.on("n8", d.next("kvctl recover")))
+	d.do(d.on("n8", d.next("touch")))
 	original := d.enterCopy()
 	d.services["n8"] = d.next("threehosts")
 	d.start("n8")

@@ -116,7 +116,7 @@ func TestInterruptedRestoreLeavesNoEmptyNode(t *testing.T) {
 			damage()
 			return len(b), nil
 		})
-		line := strings.Fields("restore -standalone -dir node out")
+		line := strings.Fields("restore -standalone -yes -dir node out")
 		if runLine(d.Context(), d.console(nil, io.Discard, errs), line) != 1 {
 			d.Fatal("a damaged file was restored")
 		}

@@ -81,8 +81,10 @@ func TestBackupAndRestoreOfTwoGroups(t *testing.T) {
 			}
 			withoutCuts(n).ServeHTTP(w, r)
 		}))
-		d.kvctl("backup old", 0, "by itself", "starting again", "slots 0-8191", "slots 8192-16383")
-		d.kvctl("verify old", 0, "half a transaction: this release does not serve")
+		d.kvctl("backup old", 1, "starting again", "this release does not serve", "give -stale")
+		d.glob("*", 0)
+		d.kvctl("backup -stale old", 0, "slots 0-8191", "slots 8192-16383")
+		d.kvctl("verify old", 0, "half a transaction: -stale")
 		d.serve("n1", deskAdmin(n))
 		d.kvctl("backup old", 1, "overwrites nothing")
 		d.must(n.Delete(d.Context(), []byte("b")))

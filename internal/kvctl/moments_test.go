@@ -99,7 +99,8 @@ func TestEncryptedArchiveAndAnOldCut(t *testing.T) {
 		const restore = "restore -standalone -dir data -at 2000-01-01T00:19Z archive"
 		d.kvctl(restore, 1, "-decrypt FILE")
 		d.kvctl(restore+" -decrypt key", 1, "nothing of the 19m", "full files have 1 keys")
-		d.kvctl(restore+" -decrypt key -yes", 0, "has the data")
+		d.kvctl(restore+" -decrypt key -yes", 1, "plain text")
+		d.kvctl(restore+" -decrypt key -yes -unencrypted", 0, "has the data")
 	})
 }
 

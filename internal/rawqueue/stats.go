@@ -39,6 +39,8 @@ type figures struct {
 	err   error
 	lanes map[Lane]int    // their due jobs
 	late  map[Lane]string // the queue key of a job that has been due for more than LongWait
+
+	allPaused bool // the key AllPaused exists
 }
 
 func (q Queue) newFigures(ctx context.Context, n *kv.Node) *figures {
@@ -190,12 +192,14 @@ func (f *figures) readCounters() {
 	if f.err != nil {
 		return
 	}
-	items, err := f.n.GetMany(f.ctx, f.q.keys([]string{failures, losses, Paused}))
+	keys := append(f.q.keys([]string{failures, losses, Paused}), []byte(AllPaused))
+	items, err := f.n.GetMany(f.ctx, keys)
 	f.err = err
 	if err == nil {
 		f.Failures, _ = strconv.ParseInt(string(items[0].Value), 10, 64)
 		f.Losses, _ = strconv.ParseInt(string(items[1].Value), 10, 64)
-		f.Paused = items[2].Exists()
+		f.allPaused = items[3].Exists()
+		f.Paused = items[2].Exists() || f.allPaused
 	}
 }
 

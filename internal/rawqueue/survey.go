@@ -50,7 +50,8 @@ func UseOf(n *kv.Node) *Use { return hook.Attached[Use](n) }
 type Trouble struct {
 	Queue Queue
 	Stats
-	Tries int // the most that have failed, among the first failing jobs
+	AllPaused bool // the key of that name is a cause of Paused
+	Tries     int  // the most that have failed, among the first failing jobs
 	// Died counts the dead jobs that have died within DiedFor, and Panicked the jobs whose handlers
 	// have panicked within PanickedFor.
 	Died, Panicked int
@@ -99,5 +100,6 @@ func (q Queue) Trouble(ctx context.Context, n *kv.Node) (Trouble, error) {
 	f.walkLanes(0)
 	f.ctx, f.err = ctx, nil // what it has seen by then is true
 	stall := f.findStall()
-	return Trouble{q, f.Stats, most, min(deaths, f.Dead), panics, stall, held, unknown}, f.err
+	return Trouble{q, f.Stats, f.allPaused, most, min(deaths, f.Dead), panics, stall, held,
+		unknown}, f.err
 }

@@ -21,6 +21,7 @@ type Choice struct {
 	DirKeys               console.DirKeys
 
 	time, Cut time.Time // that of -at, and that of the cut which was read
+	Encrypted bool      // the backup that was read is encrypted
 	cipher    kvarchive.Cipher
 }
 
@@ -101,6 +102,7 @@ func (ch *Choice) ReadBackup(
 	if s.Sealed {
 		return s, errNeedsKey
 	}
+	ch.Encrypted = s.Key != ""
 	return s, nil
 }
 
@@ -120,6 +122,7 @@ func (ch *Choice) readMoment(
 		return backupset.Set{}, err
 	}
 	ch.Cut = m.Time
+	ch.Encrypted = content.Encrypted
 	console.PrintParagraphs(c.Errs, describeCut(m, content))
 	if content.Encrypted && ch.cipher == nil {
 		return backupset.Set{}, errNeedsKey

@@ -39,9 +39,9 @@ func BackupCommand() console.Command {
 	return console.Command{
 		Name: "backup", Args: "BACKUP", Min: 1, Max: 1, Online: true, Files: true,
 		Summary: "back up all groups into a new directory",
-		About: `Clients go on meanwhile. All groups are saved as they were at one moment. If
-that fails, or with -stale, each is saved at a moment of its own, and kvctl says
-so. BACKUP appears only when it is complete, checked and flushed to the disk.
+		About: `Clients go on meanwhile. All groups are saved at one consistent snapshot, or the
+backup fails. With -stale, each group is saved by itself, so the backup may hold
+half a transaction. BACKUP appears only when it is complete, checked and synced.
 
 With -since, the backup is incremental. After many deletions, a restart, a
 failover or 30 days, a group may have to be saved in full. The earlier files are
@@ -57,7 +57,8 @@ that builds on a readable backup is made without them, with a warning.`,
 		Setup: func(f *flag.FlagSet) console.Action {
 			var b backupJob
 			f.StringVar(&b.since, "since", "", "build on the earlier backup in `DIR`")
-			f.BoolVar(&b.stale, "stale", false, "accept replicas that have lost their primary")
+			f.BoolVar(&b.stale, "stale", false,
+				"save each group by itself, also from a replica without a primary")
 			f.BoolVar(&b.compress, "compress", false, "compress the files with zstd")
 			f.StringVar(&b.encrypt, "encrypt", "", "compress, and encrypt for these public `KEYS`")
 			f.BoolVar(&b.unencrypted, "unencrypted", false,
@@ -141,7 +142,7 @@ func (b *backupJob) checkReadable(ctx context.Context, c *console.Console) error
 }
 
 // write tries a cut first. It tries that again only if the transfer breaks off: the cluster has
-// repeated the cut itself, and each try holds up writers.
+// repeated the cut itself, and each try holds up writers. A single group can do without a cut.
 func (b *backupJob) write(
 	ctx context.Context, c *console.Console, target string,
 ) (backupset.Set, error) {
@@ -159,7 +160,6 @@ func (b *backupJob) write(
 		case inCut && (try == backupTries || !errors.As(err, new(client.BrokenOffError))):
 			whyNoCut = fmt.Sprintf("%.500s", err)
 			try = 0
-			c.Complain("no cut was made: " + whyNoCut + "; saving each group by itself")
 		case inCut || (errors.Is(err, backupset.ErrMisfit) && try < backupTries):
 			c.Complain(err.Error() + "; starting again")
 		default:
@@ -188,6 +188,10 @@ func (b *backupJob) fetch(ctx context.Context, d *backupset.Draft, whyNoCut stri
 	}
 	for _, g := range groups {
 		d.Slots = d.Slots.Union(g.Slots)
+	}
+	if !d.Cut && !b.stale && len(groups) > 1 {
+		return fmt.Errorf("the groups have no consistent snapshot: %s\ntry again; or give -stale to "+
+			"save each group by itself, which may save half a transaction", whyNoCut)
 	}
 	if !d.Cut {
 		return b.fetchEach(ctx, d, groups)

@@ -22,6 +22,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/kvctl/client"
 	"github.com/hessonite/kv/internal/kvctl/console"
+	"github.com/hessonite/kv/internal/rawqueue"
 	"github.com/hessonite/kv/kvhost"
 )
 
@@ -43,8 +44,11 @@ in the order that kvctl verify shows. "-" leaves a group out.
 A single host or a standalone node: give -standalone, and a backup of one group.
 A standalone node also needs -id, if it has one in its options.
 
-If the service has an encryption key, give -encryption-key-file. Otherwise the
-data lies in -dir unencrypted, until the service starts.
+If the service has an encryption key, give -encryption-key-file. An encrypted
+backup needs that, or -unencrypted, to be restored into -dir.
+
+Under another -cluster than the backup's, all jobs are paused until kvctl jobs
+resume -all. -standalone asks whether jobs shall run, and -yes runs them.
 
 For point-in-time recovery, give -at, and an archive as BACKUP. kvctl takes its
 last restore point at or before TIME, which needs a zone, or is "latest" or
@@ -61,17 +65,26 @@ kvctl restore -standalone -dir data -at 2027-01-31T14:05Z /mnt/archive`,
 			f.StringVar(&r.cluster, "cluster", "", "the cluster's `NAME` (default: as in BACKUP)")
 			f.BoolVar(&r.standalone, "standalone", false, "-dir is that of a standalone node")
 			f.StringVar(&r.to, "to", "", "restore into these running `NODES`")
+			f.BoolVar(&r.unencrypted, "unencrypted", false,
+				"write an encrypted backup into -dir as plain text")
 			r.Choice.Define(f, "restore an archive as it was at `TIME`")
 			return r.run
 		},
 	}
 }
 
+const (
+	jobsQuestion = "Shall the jobs in this data run? After a disaster they should. In a copy for " +
+		"staging, they would reach your customers again. Any answer but yes restores the data " +
+		"with all jobs paused."
+	jobsArePaused = "All jobs are paused. To let them run: kvctl jobs resume -all"
+)
+
 // restoreJob is one run of the command restore.
 type restoreJob struct {
 	dir, id, peers, cluster, to string
 	Choice
-	standalone bool
+	standalone, unencrypted bool
 
 	set backupset.Set
 }
@@ -101,6 +114,12 @@ func (r *restoreJob) run(ctx context.Context, c *console.Console, args []string)
 		console.PrintParagraphs(c.Errs, Describe(r.set))
 	} else if r.cluster == "" || r.firstPeer() == r.id {
 		return console.Usagef("restore needs BACKUP")
+	}
+	writesData := r.standalone || r.to == "" && r.firstPeer() == r.id
+	if writesData && r.Encrypted && r.DirKeys == nil && !r.unencrypted {
+		return fmt.Errorf("nothing was changed: the backup is encrypted, and its data would lie "+
+			"in %s as plain text; give the service's key with -%s, or accept that with -unencrypted",
+			r.dir, console.DirKeyFlag)
 	}
 	ctx, closeFiles := context.WithCancel(ctx)
 	defer closeFiles()
@@ -142,8 +161,12 @@ func (r *restoreJob) intoPeer(ctx context.Context, c *console.Console) error {
 	if r.id != r.firstPeer() {
 		done = fmt.Sprintf("Peer %q will get the data from %q.", r.id, r.firstPeer())
 	}
-	console.PrintParagraphs(c.Out, []string{done +
-		" Start the hosts when this has run on every peer, or the one with the data first."})
+	text := []string{done +
+		" Start the hosts when this has run on every peer, or the one with the data first."}
+	if len(groups) > 0 && r.cluster != r.set.Cluster() {
+		text = append(text, jobsArePaused)
+	}
+	console.PrintParagraphs(c.Out, text)
 	return nil
 }
 
@@ -157,6 +180,7 @@ func (r *restoreJob) intoStandalone(ctx context.Context, c *console.Console) (er
 		return fmt.Errorf("%s holds a node, and a restore overwrites nothing; "+
 			"stop the node, and move the directory away", r.dir)
 	}
+	runsJobs := c.Confirm(ctx, jobsQuestion) == nil
 	n, err := kv.Open(ctx, kv.Options{ID: r.id, Dir: r.dir, EncryptionKey: r.DirKeys.First()})
 	if err != nil {
 		return err
@@ -172,6 +196,9 @@ func (r *restoreJob) intoStandalone(ctx context.Context, c *console.Console) (er
 	if err == nil {
 		_, err = kv.Restore(ctx, n, files[0], later...)
 	}
+	if err == nil && !runsJobs {
+		err = rawqueue.PauseAll(ctx, n)
+	}
 	unfinished := func(err error) error {
 		return fmt.Errorf("%w; empty %s before you try again", err, r.dir)
 	}
@@ -181,7 +208,11 @@ func (r *restoreJob) intoStandalone(ctx context.Context, c *console.Console) (er
 	if err := errors.Join(os.Remove(mark), disk.OS{}.Sync(r.dir)); err != nil {
 		return unfinished(err)
 	}
-	console.PrintParagraphs(c.Out, []string{r.dir + " has the data. Start the node."})
+	text := []string{r.dir + " has the data. Start the node."}
+	if !runsJobs {
+		text = append(text, jobsArePaused)
+	}
+	console.PrintParagraphs(c.Out, text)
 	return nil
 }
 
@@ -211,6 +242,8 @@ func (r *restoreJob) intoNodes(ctx context.Context, c *console.Console) error {
 	if err != nil {
 		return err
 	}
+	effects = append(effects, "Consumers that run there take the backup's jobs at once. For a "+
+		"staging copy, stop them first, or restore into a directory.")
 	if err := c.Confirm(ctx, effects...); err != nil {
 		return err
 	}

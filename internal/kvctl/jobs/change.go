@@ -49,10 +49,7 @@ func SteeringCommands() []console.Command {
 			Summary: "stop the workers of a queue from taking jobs",
 			About:   "Running jobs go on, and programs can still add jobs.",
 		}),
-		queueChangeCommand(admin.Resume, console.Command{
-			Summary: "end the pause of a queue",
-			About:   "Its workers take jobs again.",
-		}),
+		resumeCommand(),
 	}
 }
 

@@ -27,6 +27,14 @@ var jobActions = map[admin.Action]jobAction{
 // pausing takes any ID.
 func pausing(paused bool) jobAction {
 	return func(s rawqueue.Selection, tx *kv.Tx, _ string, _ time.Duration) error {
+		items, err := tx.GetMany([][]byte{[]byte(rawqueue.AllPaused)})
+		if err != nil {
+			return err
+		}
+		if items[0].Exists() && !paused {
+			return fmt.Errorf("%w: all jobs are paused, because this data is a copy; "+
+				"run `kvctl jobs resume -all` first", kv.ErrInvalid)
+		}
 		s.Queue().Pause(tx, paused)
 		return nil
 	}

@@ -3,6 +3,7 @@ package diagnose
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -120,6 +121,13 @@ func confirmStalls(ctx context.Context, n *kv.Node, queues []rawqueue.Trouble) {
 // checkQueues only warns, so that failing jobs hold up no rolling restart. It shows no values and
 // no errors, because those are the users' data.
 func (c *reportBuilder) checkQueues() {
+	if slices.ContainsFunc(c.queues, func(t rawqueue.Trouble) bool { return t.AllPaused }) {
+		c.problem(report.VerdictWatch, "queue_paused").
+			says("All jobs are paused, because this data was restored or started as a copy.").
+			advises("Its jobs would do again what they do in the original, such as sending mail. " +
+				"When they may run here:").
+			run("jobs resume -all")
+	}
 	for _, t := range c.queues {
 		name := t.Queue.Name()
 		arg := cluster.NodeID(name)
@@ -166,6 +174,9 @@ func (c *reportBuilder) checkQueues() {
 		}
 		if len(t.Held) > 0 {
 			c.tellHeld(name, t.Held)
+		}
+		if t.AllPaused {
+			continue
 		}
 		if t.Paused {
 			c.problem(report.VerdictWatch, "queue_paused").
