@@ -64,9 +64,15 @@ type Query struct {
 	Count    bool `json:"count,omitempty"` // in place of the entries
 	// Export asks for entries of one moment, with Indexes and without Version.
 	Export bool `json:"export,omitempty"`
+	// NoIndexes lets an export leave out Entry.Indexes, which cost more than the values. It travels as
+	// NoIndexesParameter, because a host of v0.9 ignores that, but refuses an unknown field.
+	NoIndexes bool `json:"-"`
 
 	From kv.Position `json:"from,omitempty"` // of a watch; "": now
 }
+
+// NoIndexesParameter is the parameter of the URL that sets Query.NoIndexes.
+const NoIndexesParameter = "no-indexes"
 
 // Covers reports whether the query selects a key, as far as the key alone tells.
 func (q Query) Covers(key []byte) bool {

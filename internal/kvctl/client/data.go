@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -60,6 +62,9 @@ func (d *Data) Pages(
 	if err != nil {
 		return err
 	}
+	if q.NoIndexes {
+		route += "?" + admin.NoIndexesParameter
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stall := time.AfterFunc(pageStall, func() { cancel(fmt.Errorf("silence for %v", pageStall)) })
@@ -77,11 +82,11 @@ func (d *Data) Pages(
 	}
 	defer answer.Body.Close()
 	limit := &io.LimitedReader{R: io.TeeReader(answer.Body, stallTimer{stall, pageStall})}
-	pages := json.NewDecoder(limit)
+	pages := jsontext.NewDecoder(limit) // unlike json.Decoder, it parses each page only once
 	for {
 		var p admin.Page
 		limit.N = admin.MaxWrite
-		if err := pages.Decode(&p); err != nil {
+		if err := jsonv2.UnmarshalDecode(pages, &p); err != nil {
 			return broken(err)
 		}
 		if p.Error != nil {

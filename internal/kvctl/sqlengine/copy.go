@@ -55,7 +55,7 @@ func (s *Statement) copySchema(ctx context.Context, schema string) (err error) {
 			err = failed
 		}
 	}()
-	q := admin.Query{Export: true}
+	q := admin.Query{Export: true, NoIndexes: true}
 	for _, t := range s.tables {
 		if t.Schema != schema || t.prefixes == nil {
 			continue
