@@ -116,7 +116,8 @@ func (j *job) checkFlags(c *console.Console) error {
 	return nil
 }
 
-func (j *job) run(ctx context.Context, c *console.Console, args []string) error {
+func (j *job) run(ctx context.Context, c *console.Console, args []string) (err error) {
+	defer sqlengine.RecoverOutOfMemory(&err)
 	if err := j.checkFlags(c); err != nil {
 		return err
 	}
