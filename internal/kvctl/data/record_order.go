@@ -131,6 +131,12 @@ func (o *recordOrder) store(ctx context.Context, order format.Order) error {
 	w := admin.Write{Action: admin.Set, TTL: format.OrderTTL.Milliseconds()}
 	w.Add(admin.Entry{Key: o.table.Order(o.name), Value: order.Encode()})
 	write := func(func()) error {
+		if ctx.Err() != nil {
+			return fmt.Errorf("kvctl has stopped: %w", context.Cause(ctx))
+		}
+		// A write that is interrupted may still arrive, and so could not be withdrawn for certain.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), format.OrderTTL)
+		defer cancel()
 		if _, err := o.Write(ctx, w); admin.KindOf(err) != admin.Unknown {
 			return err
 		}

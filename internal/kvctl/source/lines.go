@@ -122,8 +122,8 @@ var errNoObject = errors.New(`it is not one whole JSON object, such as {"key":"a
 	"`jq -c` puts each object on a line, and -from reads other formats")
 
 var errArray = errors.New("it begins a JSON array, as sqlite3 -json and mongoexport --jsonArray " +
-	`write; jq -c '.[]' puts each element on a line, which needs the form {"key":"a","value":"b"}. ` +
-	"For the rows of a table, use `kvctl sql -attach`")
+	`write; jq -c '.[]' puts each element on a line, which needs the form ` +
+	`{"key":"a","value":"b"}. ` + "For the rows of a table, use `kvctl sql -attach`")
 
 var errDoubledBackslashes = errors.New(`it has doubled backslashes, as psql's \copy and COPY ` +
 	"write them. That also changes lines that stay valid, so export again with psql -At -c " +

@@ -160,6 +160,7 @@ func (s *Statement) authorize(
 	case sqlite3.AUTH_SELECT, sqlite3.AUTH_FUNCTION, sqlite3.AUTH_RECURSIVE:
 		return sqlite3.AUTH_OK
 	case sqlite3.AUTH_READ:
+		s.noteRead(schema, table)
 		if t := s.table(schema, table); t != nil && t.named(column) >= 0 {
 			t.used[t.named(column)] = true
 		}

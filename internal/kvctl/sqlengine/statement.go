@@ -48,6 +48,8 @@ type Statement struct {
 	tables   []*virtualTable
 	target   *Target
 	changes  changeList
+	// fileTables are the tables of SQLite files that the statement reads.
+	fileTables []fileTable
 
 	// renamed explains, by their names in the files, the columns of CSV files that have other names.
 	renamed map[string]string
@@ -111,6 +113,7 @@ func (s *Statement) open() (*sqlite3.Conn, error) {
 		db.Exec("PRAGMA journal_mode = off; PRAGMA cache_size = -16000"),
 		db.CreateCollation(timeCollation, s.compareTimes),
 		db.CreateCollation(numeralCollation, compareNumerals),
+		db.CreateFunction("kv_key", -1, sqlite3.DETERMINISTIC, keyFunction),
 		db.CreateFunction("uint", 1, sqlite3.DETERMINISTIC, uintFunction))
 	if err != nil {
 		return nil, errors.Join(err, db.Close())

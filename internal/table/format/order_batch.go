@@ -90,11 +90,20 @@ type BatchAnswer struct {
 
 	// IDs has the ID of each insertion as Row.ID would, or "" if its value has none.
 	IDs []string `json:"ids,omitempty"`
+	// Claims has, for each row that has a value, a hash of each of its keys in a unique index. With
+	// them kvctl finds the clashes between the rows of different batches.
+	Claims [][]Claim `json:"claims,omitempty"`
 	// Shortened has the rows that need Order.Shorten. Shortening describes the first of them.
 	Shortened  []int  `json:"shortened,omitempty"`
 	Shortening string `json:"shortening,omitempty"`
-	// Sequences names those that BatchOrder.LastNumber would raise.
+	// Sequences names those of the table, if BatchOrder.LastNumber is above the rows' numbers.
 	Sequences []string `json:"sequences,omitempty"`
+}
+
+// Claim represents a key in a unique index.
+type Claim struct {
+	Index string `json:"index"`
+	Hash  []byte `json:"hash"`
 }
 
 // RowRefusal says why a row cannot be written.

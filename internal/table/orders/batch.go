@@ -2,6 +2,7 @@ package orders
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -100,6 +101,9 @@ func (w *batchWriter) run() error {
 	if err := w.order.take(w.tx, format.Answer{}); err != nil {
 		return err
 	}
+	if w.order.Try {
+		w.answer.Claims = make([][]format.Claim, len(w.order.Rows))
+	}
 	var err error
 	switch w.order.Rows[0].Kind() {
 	case format.Insertion:
@@ -175,15 +179,33 @@ func (w *batchWriter) update(row int, old *format.Record) (v any, err error) {
 	} else if err != nil {
 		return nil, err
 	}
-	return v, w.put(v)
+	return v, w.put(row, v)
 }
 
-func (w *batchWriter) put(v any) error {
+// put writes the value of a row.
+func (w *batchWriter) put(row int, v any) error {
+	if w.order.Try {
+		w.answer.Claims[row] = claimsOf(w.table, v)
+	}
 	if err := w.table.Put(w.tx, v, true); err != nil {
 		return table.NamingRecords(err)
 	}
 	w.written[w.table.ID(v)] = true
 	return nil
+}
+
+// claimsOf returns the keys of a value in the unique indexes.
+func claimsOf(t *table.Table, v any) (claims []format.Claim) {
+	for _, x := range t.Indexes {
+		if !x.Unique {
+			continue
+		}
+		for _, key := range x.KeysOf(v) {
+			hash := sha256.Sum256([]byte(key))
+			claims = append(claims, format.Claim{Index: x.Name, Hash: hash[:16]})
+		}
+	}
+	return claims
 }
 
 // noteRefusal adds the error of a row to the answer. It returns the error instead if that is one of

@@ -3,7 +3,6 @@ package orders
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/hessonite/kv/internal/table"
@@ -11,7 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/table/steps"
 )
 
-// This file inserts the rows of a batch, and keeps the table's sequences from giving a number twice.
+// This file inserts the rows of a batch, and keeps sequences from giving a number twice.
 
 var errLowersSequence = errors.New("the table holds the last numbers of a sequence, which can " +
 	"only be raised, so that no number is given twice")
@@ -52,7 +51,7 @@ func (w *batchWriter) insertAll() error {
 		}
 	}
 	slices.SortFunc(w.answer.Refused, func(a, b format.RowRefusal) int { return a.Row - b.Row })
-	return w.raiseSequences(slices.Collect(maps.Keys(w.written)))
+	return w.raiseSequences()
 }
 
 // decode returns the insertion of a row. Its draft may have an ID even after an error.
@@ -90,7 +89,7 @@ func (w *batchWriter) insert(in insertion) error {
 	if err := w.order.checkExpiry(nil, in.value, w.tx.Now()); err != nil {
 		return err
 	}
-	err = w.put(in.value)
+	err = w.put(in.row, in.value)
 	if w.order.Ignore && errors.Is(err, table.ErrTaken) {
 		w.answer.Skipped = append(w.answer.Skipped, in.row)
 		return nil
@@ -100,24 +99,29 @@ func (w *batchWriter) insert(in insertion) error {
 
 // coversNumber reports whether a value would not raise the record of a sequence.
 func coversNumber(t *table.Table, old *format.Record, v any) bool {
-	stored, err := t.Decode(old)
-	return err == nil && table.LastNumberIn(v) <= table.LastNumberIn(stored)
+	next, err := t.Encode(v)
+	if err != nil {
+		return false // the write reports it
+	}
+	stored := t.Keys.Encode(old)
+	return format.CoversSequence(t.Keys.Record(old.ID), stored,
+		t.Keys.Encode(&format.Record{ID: old.ID, Data: next.Data}))
 }
 
-// raiseSequences applies BatchOrder.LastNumber to the scopes of some IDs.
-func (w *batchWriter) raiseSequences(ids []table.Key) error {
-	if w.order.LastNumber <= 0 {
-		return nil
+// raiseSequences raises the scope of each new record to its number, as Load does, and to
+// BatchOrder.LastNumber.
+func (w *batchWriter) raiseSequences() error {
+	highest := table.Highest{}
+	for id := range w.written {
+		highest.Add(id.Text)
 	}
-	for _, numbers := range w.table.Sequences {
-		s := &table.Sequence{Table: w.table, Numbers: numbers}
-		raised, err := s.RaiseScopesOf(w.tx, ids, w.order.LastNumber)
-		if err != nil {
-			return err
-		}
-		if raised && w.order.Try {
-			w.answer.Sequences = append(w.answer.Sequences, numbers.Name)
+	for scope, number := range highest {
+		highest[scope] = max(number, w.order.LastNumber)
+		if w.order.Try && number < w.order.LastNumber && w.answer.Sequences == nil {
+			for _, numbers := range w.table.Sequences {
+				w.answer.Sequences = append(w.answer.Sequences, numbers.Name)
+			}
 		}
 	}
-	return nil
+	return w.table.RaiseSequences(w.tx, highest)
 }
