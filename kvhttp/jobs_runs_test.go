@@ -152,17 +152,18 @@ func TestThePageTellsHowTheLastRunHasEnded(t *testing.T) {
 		s.consume(s.n, 1, succeed)
 		s.at(70).steerRun("Skip this run")
 		s.at(130).handlerSaw("01:00-01:00").pagesSay("done 1 min 10 s ago",
-			"The run of 2000-01-01 00:02:00 UTC was cancelled while it waited.")
-		s.at(190).handlerSaw("01:00-01:00", "03:00-03:00").pagesSay("done 10 s ago", "!waited")
+			"Skipped 2000-01-01 00:02:00 UTC: cancelled before it began.")
+		s.at(190).handlerSaw("01:00-01:00", "03:00-03:00").pagesSay("done 10 s ago",
+			"Skipped 2000-01-01 00:02:00 UTC: cancelled")
 	})
 	inRunScene(t, "skipped when it was due", o, func(s *runScene) {
 		s.at(70).steerRun("Skip this run")
-		s.handlerSaw().pagesSay("none recorded", "00:01:00 UTC was cancelled while it waited")
+		s.handlerSaw().pagesSay("none recorded", "00:01:00 UTC: cancelled before it began")
 	})
 	inRunScene(t, "cancelled while it ran", o, func(s *runScene) {
 		s.consume(s.n, 1, untilStopped)
 		s.at(70).steerRun("Skip this run")
-		s.at(75).handlerSaw("01:00-01:10").pagesSay("cancelled 5 s ago", "!while it waited")
+		s.at(75).handlerSaw("01:00-01:10").pagesSay("cancelled 5 s ago", "!Skipped")
 	})
 	inRunScene(t, "cancelled and done by its handler", o, func(s *runScene) {
 		s.consume(s.n, 1, func(ctx context.Context, j *kvqueue.Job[int]) error {
@@ -186,6 +187,42 @@ func TestThePageTellsHowTheLastRunHasEnded(t *testing.T) {
 		s.pagesSay("running for 10 s; the schedule is stopped", "!Skip this run")
 		s.at(130).handlerSaw("01:00-01:20").pagesSay("done 50 s ago",
 			"none: the schedule is stopped")
+	})
+}
+
+func TestThePageTellsOfSkippedPeriodsAndTheLatestDeath(t *testing.T) {
+	testkit.Slow(t)
+	inRunScene(t, "a long run", kvqueue.Options{}, func(s *runScene) {
+		s.consume(s.n, 1, func(context.Context, *kvqueue.Job[int]) error {
+			<-time.After(130 * time.Second)
+			return nil
+		})
+		s.at(195).handlerSaw("01:00-03:10").pagesSay("Skipped 2000-01-01 00:02:00 UTC to " +
+			"2000-01-01 00:03:00 UTC: an earlier run was still running.")
+	})
+	inRunScene(t, "many ranges", kvqueue.Options{}, func(s *runScene) {
+		s.consume(s.n, 1, succeed)
+		for i := range 4 {
+			s.at(10 + 120*i).steerRun("Skip this run")
+		}
+		s.open(mails).sees("00:07:00 UTC: cancelled", "00:03:00 UTC: cancelled", "!00:01:00 UTC: ")
+		s.open(periodic).sees("Earlier skipped periods Skipped 2000-01-01 00:01:00 UTC: cancelled")
+	})
+	inRunScene(t, "the retry of an old run", kvqueue.Options{}, func(s *runScene) {
+		s.consume(s.n, 1, func(context.Context, *kvqueue.Job[int]) error {
+			if now := time.Now(); now.Minute() < 3 && now.Second() == 0 {
+				return kvqueue.Permanent(errors.New("550 gone"))
+			}
+			return nil
+		})
+		dead, err := kv.Collect(s.at(130).q.Dead(s.n.Reader(s.Context()), ""))
+		s.must(err)
+		s.must(s.n.Transact(s.Context(), func(tx *kv.Tx) error { return s.q.Retry(tx, dead[0].ID) }))
+		s.at(140).handlerSaw("01:00-01:00", "02:00-02:00", "02:10-02:10").pagesSay("died 20 s ago")
+		const death = "The run of 2000-01-01 00:02:00 UTC is still dead."
+		s.at(190).pagesSay("done 10 s ago", death)
+		s.click(death).press("Retry")
+		s.at(195).pagesSay("done 15 s ago", "!still dead")
 	})
 }
 
@@ -295,7 +332,7 @@ func TestThePageAndTheStatusTellOfAHeldSchedule(t *testing.T) {
 
 		start(s.n, "sync", 1)
 		s.at(250).handlerSaw("01:00-01:00", "03:10-03:10", "04:00-04:00").pagesSay("done 10 s ago",
-			"has skipped its periods from 2000-01-01 00:03:00 UTC until 2000-01-01 00:03:10 UTC")
+			"Skipped 2000-01-01 00:03:00 UTC: no running process declared the schedule.")
 	})
 }
 

@@ -39,7 +39,7 @@ type consumer struct {
 	tasks     sync.WaitGroup
 	keepFrom  atomic.Int64 // the age from which it keeps done jobs: see success
 
-	deaths, panics, overdues hourlyCount // see log
+	deaths, panics, overdues, skips hourlyCount // see log
 
 	ended    chan string      // the token of each job that is over
 	claimed  chan claimResult // of the one claim that is under way

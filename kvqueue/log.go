@@ -1,9 +1,11 @@
 package kvqueue
 
 import (
+	"context"
 	"fmt"
 	"math/bits"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -14,8 +16,8 @@ import (
 	"github.com/hessonite/kv/internal/rawqueue"
 )
 
-// Jobs that die, panic or hang go into the node's log, which needs no option. Those lines have no
-// value, error or lane of a job, because each may be personal data.
+// Jobs that die, panic or hang, and skipped periods, go into the node's log, which needs no option.
+// Those lines have no value, error or lane of a job, because each may be personal data.
 
 // about returns the attributes that name the job with a token.
 func (c *consumer) about(token string, more ...any) []any {
@@ -38,6 +40,39 @@ func (c *consumer) logOverdue(token string) {
 	const text = "a job is overdue, and still runs"
 	c.options.Logger.Warn(text, "job", rawqueue.IDOf(token))
 	c.log(&c.overdues, hclog.Warn, text, c.about(token, "after", c.overdueAfter()))
+}
+
+const skippedText = "a schedule has skipped periods"
+
+func aboutSkip(s rawqueue.Skip) []any {
+	return []any{"first", s.First.Format(time.RFC3339), "last", s.Last.Format(time.RFC3339),
+		"reason", s.Reason.Text()}
+}
+
+// logSkips logs the periods that a schedule has recorded as skipped behind an attempt of its run.
+// It reads the record, because the handler's own transaction may have ended the attempt. It does so
+// only if a further period has begun.
+func (c *consumer) logSkips(s *session, run rawqueue.Job) {
+	following := run.Coverage.Following
+	if following.IsZero() || c.node.Now().Add(rawqueue.ClockSlack).Before(following) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.jobs), time.Second)
+	defer cancel()
+	skips, err := c.store.SkipsSince(c.node.Reader(ctx), run.Schedule, following)
+	if err != nil {
+		return // The record still tells.
+	}
+	about := c.about(run.QueueKey)
+	if run.Lane() == "" { // A tenant may have chosen the name of a lane's schedule.
+		about = append(about, "schedule", run.Schedule.Text())
+	}
+	for _, skip := range skips {
+		// An operator has asked for the one, and the start that ends a hold has logged the other.
+		if skip.Reason != rawqueue.SkipCancelled && skip.Reason != rawqueue.SkipHeld {
+			c.log(&c.skips, hclog.Warn, skippedText, slices.Concat(about, aboutSkip(skip)))
+		}
+	}
 }
 
 // log writes the first events of an hour, and then only each that doubles their count. One bug can

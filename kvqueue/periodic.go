@@ -101,9 +101,8 @@ func (d *declaredSchedule) declare(ctx context.Context, declared map[string]bool
 			"if so delete it, and otherwise retry it",
 			"period", resumed.Period.Format(time.RFC3339), "other", resumed.NewName.Text())
 	}
-	if missed := resumed.Missed; !missed.First.IsZero() {
-		d.warn("a held schedule is resumed, and skips the periods in between",
-			"first", missed.First.Format(time.RFC3339), "until", missed.Resumed.Format(time.RFC3339))
+	for _, skip := range resumed.Skips {
+		d.warn(skippedText, aboutSkip(skip)...)
 	}
 	return nil
 }

@@ -38,8 +38,8 @@ func sections() []section {
 			data.CountCommand(), data.WatchCommand(),
 		}},
 		{"Migrations", data.MigrationCommands()},
-		{"More on jobs", append([]console.Command{jobs.DeadCommand(), jobs.ShowCommand()},
-			jobs.SteeringCommands()...)},
+		{"More on jobs", append([]console.Command{jobs.DeadCommand(), jobs.ShowCommand(),
+			jobs.SchedulesCommand()}, jobs.SteeringCommands()...)},
 		{"Backups and repairs", []console.Command{
 			backup.VerifyCommand(), backup.RestoreCommand(), backup.KeygenCommand(),
 			backup.RecoverCommand(), backup.StandaloneCommand(),

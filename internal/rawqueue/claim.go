@@ -36,13 +36,16 @@ func (q Queue) take(tx *kv.Tx, c Claim, j Job, stored []byte, t *Taken) error {
 	} else if wasBlocked {
 		stored = j.encode()
 	}
+	if j.Schedule != "" {
+		if err := q.cover(tx, &j); err != nil {
+			return err
+		}
+	}
 	q.remove(tx, j)
 	j.QueueKey = c.QueueKey(j.ID())
 	tx.Set(q.Key(j.QueueKey), stored, reserve...)
-	period, err := q.localPeriod(tx, j)
-	j.Period = period
 	t.Jobs = append(t.Jobs, j)
-	return err
+	return nil
 }
 
 func (q Queue) keys(qkeys []string) [][]byte {

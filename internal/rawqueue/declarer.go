@@ -128,6 +128,7 @@ func (d *Declarer) renew(tx *kv.Tx) error {
 	if p.Job != "" {
 		return nil
 	}
+	p.accountWithoutRun(tx.Now())
 	return d.Queue.beginNext(tx, p)
 }
 

@@ -56,9 +56,13 @@
 // declarer.go has the steps of such a process, held.go those of a consumer, and resume.go the end
 // of a hold.
 //
-// When only the zone changes, each stored period keeps its local time and gets a new instant. To
-// the west, that keeps those from running again which the clock now repeats. To the east, the
-// series notes the time that its clock has jumped over, and runs those periods one after the other.
+// Each period has one run, or lies in a range of the schedule's Record, with the reason: see
+// record.go and account.go. A claim reads there from when on the handler should cover the time.
+//
+// When only the zone changes, or the time of day of a job that runs at most once a day, each stored
+// period keeps its date and gets a new instant: see dates.go. If that is later, it keeps those from
+// running again which the clock now repeats. If it is earlier, the series notes the time that the
+// change has jumped over, and runs those periods one after the other.
 //
 // # Types
 //

@@ -92,12 +92,14 @@ type Job struct {
 	QueueKey string
 	Entry
 	Unknown bool // its format; Data then has all that is stored
+	// Coverage is not stored. It is set for the runs of schedules that a claim returns.
+	Coverage Coverage
 }
 
 // JobAt decodes the value at a queue key.
 func JobAt(qkey string, value []byte) Job {
 	e, known := Decode(value)
-	return Job{qkey, e, !known}
+	return Job{QueueKey: qkey, Entry: e, Unknown: !known}
 }
 
 // ID returns the job's ID.

@@ -157,6 +157,7 @@ func (q Queue) healSeries(tx *kv.Tx, name SeriesName, h *Healing) error {
 		q.discard(tx, run)
 	}
 	p.Ended, p.Latest = time.Time{}, tx.Now().UTC()
+	p.reopen(missed)
 	return q.begin(tx, p, missed)
 }
 

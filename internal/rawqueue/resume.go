@@ -20,8 +20,8 @@ type Resumed struct {
 	// NewName is the schedule because of which the run is a dead letter. If it is empty, the run is
 	// due.
 	NewName SeriesName
-	// Missed are the later periods of the hold, which get no run.
-	Missed Missed
+	// Skips has the later periods of the hold, which get no run.
+	Skips []Skip
 }
 
 // holdIfRenamed holds a due run without a voucher that no consumer has come to refuse, if its period
@@ -57,10 +57,9 @@ func (q Queue) resume(
 		return Resumed{}, err
 	}
 	resumed := Resumed{Period: p.Owed, NewName: newName}
-	if first := p.after(p.Owed); !first.After(now) {
-		resumed.Missed = Missed{First: first.UTC(), Resumed: now.UTC()}
-		p.Missed = resumed.Missed
-	}
+	unaccounted := p.firstUnaccounted()
+	p.accountWithoutRun(now)
+	resumed.Skips = p.SkipsFrom(unaccounted)
 	p.Declaration.Since, p.Declaration.Replaced = now.UTC(), false
 	if newName != "" {
 		q.deadLetter(tx, p, data, newName)

@@ -19,11 +19,15 @@ func SeriesAt(qkey string, stored []byte) (Series, bool) {
 	for _, kind := range []string{crons, schedules} {
 		if name, ok := strings.CutPrefix(qkey, kind); ok {
 			p := decodeSeries(SeriesName(name), stored, nil)
+			p.qkeys = []string{qkey}
 			return p, !p.Stopped
 		}
 	}
 	return Series{}, false
 }
+
+// SeriesPrefixes returns what the keys of all series of a queue begin with.
+func (q Queue) SeriesPrefixes() [][]byte { return q.keys(Lane("").SeriesKinds()) }
 
 // Revive begins a series of an earlier time anew, unless one of its name is going. Its first run is
 // that of the next period, so none runs twice.

@@ -33,6 +33,25 @@ type calendar struct {
 	zone *time.Location            // nil without Cron
 }
 
+// latest returns the last period that has begun by a time.
+func (c calendar) latest(t time.Time) time.Time {
+	back := time.Millisecond
+	for c.next(t.Add(-back)).After(t) {
+		back *= 2
+	}
+	period := c.next(t.Add(-back))
+	for next := c.next(period); !next.After(t); next = c.next(period) {
+		period = next
+	}
+	return period
+}
+
+// previous returns the last period before a time.
+func (c calendar) previous(t time.Time) time.Time { return c.latest(t.Add(-1)) }
+
+// isPeriod reports whether a period begins at a time.
+func (c calendar) isPeriod(t time.Time) bool { return c.next(t.Add(-1)).Equal(t) }
+
 // inZone returns a period in the zone of the schedule. If the period was planned with other data
 // of that zone, it keeps the offset of that time, and so its date. Releases before v0.6 have stored
 // all periods in UTC, so an offset of zero tells nothing.

@@ -106,7 +106,7 @@ func (q Queue) Settle(tx *kv.Tx, qkey string, o Outcome) (State, error) {
 		q.bury(tx, j, s)
 		return IsDead, q.end(tx, j, IsDead, o.Remember)
 	} else if j.Schedule != "" {
-		return IsWaiting, q.rerun(tx, j, due, s)
+		return IsWaiting, q.rerun(tx, j, o.Verdict, due, s)
 	}
 	q.move(tx, j, due, s)
 	if len(j.Coalesce) > 0 {
@@ -149,15 +149,7 @@ func (q Queue) FinishCancelled(tx *kv.Tx, j Job, o Outcome) (bool, error) {
 	if j.Schedule == "" {
 		return true, nil
 	}
-	p, err := q.series(tx, j.Schedule)
-	if err != nil {
-		return false, err
-	}
-	if p.Last.State() != IsCancelled || !p.Last.Began.Equal(j.Began().Truncate(time.Millisecond)) {
-		return true, nil // the job was not the run of its series
-	}
-	p.Last.Outcome = IsDone.String()
-	return true, q.writeSeries(tx, p)
+	return true, q.finishCancelledRun(tx, j)
 }
 
 // EndsSimply reports whether EndSimply does all that Finished needs for a running job, if it

@@ -130,12 +130,3 @@ func (q Queue) runNow(tx *kv.Tx, j Job) error {
 	q.move(tx, j, tx.Now(), reserve)
 	return nil
 }
-
-// Pause makes consumers take no more jobs, or go on.
-func (q Queue) Pause(tx *kv.Tx, paused bool) {
-	if paused {
-		tx.Set(q.Key(Paused), nil, reserve...)
-	} else {
-		tx.Delete(q.Key(Paused))
-	}
-}

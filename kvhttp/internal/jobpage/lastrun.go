@@ -1,23 +1,30 @@
 package jobpage
 
 import (
+	"slices"
 	"time"
 
 	"github.com/hessonite/kv/internal/rawqueue"
 	"github.com/hessonite/kv/kvhttp/internal/words"
 )
 
-// lastRun is the last run of a periodic job that has begun and ended, in words.
+// lastRun is the record of a periodic job in words: the last run that has begun and ended, the latest
+// death, and the periods that have had no run.
 type lastRun struct {
 	Text    string    // "done 24 s ago", "died 3 h ago" or "none yet"
 	Class   string    // of the style
 	Ended   time.Time // zero if there is no such run
 	Link    string    // to its job, if that can still be found
-	Remarks []string  // on it, and on the periods that have had no run
+	Remarks []string  // on that run
+
+	// Death tells of an earlier run that has died, and is still a dead letter. DeathLink leads there.
+	Death, DeathLink string
+	// Skips are the recent ranges of skipped periods, and EarlierSkips the others, the latest first.
+	Skips, EarlierSkips []string
 }
 
-// resumedFor is how long the page names the periods that a hold has skipped, unless no run follows.
-const resumedFor = 7 * 24 * time.Hour
+// A range counts as recent for recentFor, and until a run has followed. A row shows recentSkips.
+const recentFor, recentSkips = 7 * 24 * time.Hour, 3
 
 func (e *explainer) lastRun(a address, p rawqueue.Series) (lastRun, error) {
 	l := lastRun{Text: "none yet", Ended: p.Last.Ended}
@@ -46,16 +53,36 @@ func (e *explainer) lastRun(a address, p rawqueue.Series) (lastRun, error) {
 			l.Remarks = append(l.Remarks, "It has since been retried or removed.")
 		}
 	}
-	m := p.Missed
-	switch {
-	case m.First.IsZero():
-	case m.Resumed.IsZero():
-		l.Remarks = append(l.Remarks, "The run of "+stamp(m.First)+" was cancelled while it waited.")
-	case e.now.Sub(m.Resumed) < resumedFor || l.Ended.Before(m.Resumed):
-		l.Remarks = append(l.Remarks, "The schedule was held, and has skipped its periods from "+
-			stamp(m.First)+" until "+stamp(m.Resumed)+".")
+	l.describeSkips(p.Record, e.now)
+	if p.Died.ID == "" || p.Died.ID == p.Last.ID {
+		return l, nil
 	}
-	return l, nil
+	died, err := e.queue.Find(e.reader, p.Died.ID)
+	if died.State() == rawqueue.IsDead {
+		l.Death = "The run of " + stamp(p.Died.Due) + " is still dead."
+		l.DeathLink = a.Job(died.ID())
+	}
+	return l, err
+}
+
+func (l *lastRun) describeSkips(record rawqueue.Record, now time.Time) {
+	for _, skip := range slices.Backward(record.Skips) {
+		text := "Skipped " + stamp(skip.First)
+		if !skip.Last.Equal(skip.First) {
+			text += " to " + stamp(skip.Last)
+		}
+		text += ": " + skip.Reason.Text() + "."
+		isRecent := now.Sub(skip.Last) < recentFor || record.Last.Due.Before(skip.Last)
+		if isRecent && len(l.Skips) < recentSkips {
+			l.Skips = append(l.Skips, text)
+		} else {
+			l.EarlierSkips = append(l.EarlierSkips, text)
+		}
+	}
+	if record.OlderSkips > 0 {
+		l.EarlierSkips = append(l.EarlierSkips,
+			"No longer listed: "+words.Count(record.OlderSkips, "older range")+".")
+	}
 }
 
 // remarksOn says in what a run has differed from one that succeeds on time.
