@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/kvctl/data"
 	"github.com/hessonite/kv/internal/kvctl/jobs"
 	"github.com/hessonite/kv/internal/kvctl/load"
+	"github.com/hessonite/kv/internal/kvctl/sqlcmd"
 )
 
 // section is a part of the list that help shows.
@@ -26,14 +27,15 @@ type section struct {
 func sections() []section {
 	return []section{
 		{"Everyday commands", []console.Command{
-			cluster.StatusCommand(), data.TablesCommand(),
+			cluster.StatusCommand(), sqlcmd.Command(),
 			data.RecordGetCommand(), data.RecordEditCommand(), data.RecordDeleteCommand(),
 			jobs.QueuesCommand(), jobs.ListCommand(), jobs.RetryCommand(),
 			data.ExportCommand(), backup.BackupCommand(), backup.MomentsCommand(),
 			load.RewindCommand(),
 		}},
 		{"More on data", []console.Command{
-			data.RecordListCommand(), data.DropIndexCommand(), load.ImportCommand(),
+			data.TablesCommand(), data.RecordListCommand(), data.DropIndexCommand(),
+			load.ImportCommand(),
 			data.GetCommand(), data.SetCommand(), data.DeleteCommand(), data.ScanCommand(),
 			data.CountCommand(), data.WatchCommand(),
 		}},
