@@ -26,6 +26,20 @@ func (d txDoor) TryEnter() bool { return d.tx.n.queryGate().TryAcquire(1) }
 func (d txDoor) Enter() error   { return d.tx.n.enterGate(d.tx.t.Context()) }
 func (d txDoor) Leave()         { d.tx.n.queryGate().Release(1) }
 
+func (d readerDoor) Reserve(had, wanted int) error { return d.r.n.reserveForLoop(had, wanted) }
+func (d txDoor) Reserve(had, wanted int) error     { return d.tx.n.reserveForLoop(had, wanted) }
+
+func (n *Node) reserveForLoop(had, wanted int) error {
+	if !hook.HostOf(n).Memory.ReserveForLoop(int64(had), int64(wanted)) {
+		return errLoopsFull
+	}
+	return nil
+}
+
+var errLoopsFull = fmt.Errorf("%w: the loops over large queries hold too much memory; let each "+
+	"follow the order of one index, read pages with List, or raise Options.MemoryBudget",
+	ErrOverloaded)
+
 func (n *Node) queryGate() *semaphore.Weighted { return hook.HostOf(n).Memory.Queries }
 
 // enterGate waits for a place until the deadline of ctx, or for Options.Patience if it has none.

@@ -1,6 +1,9 @@
 package kv
 
 import (
+	"errors"
+
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/meter"
 	"github.com/hessonite/kv/internal/node/txn"
@@ -56,4 +59,16 @@ func (m moments) Snapshot(in hook.Scope, f func(Reader) error) error {
 		func(f func(*txn.Tx) error) error {
 			return n.n.Transactions.SnapshotForQuery(ctx, []byte(in.Prefix), []byte(in.Home), f)
 		})
+}
+
+var _ hook.Pinned = txDoor{}
+
+func (d txDoor) LogEnds(yield func(cluster.SlotSet, Version) bool) { d.tx.t.LogEnds(yield) }
+
+func (d txDoor) HasSurvived(key []byte, v Version) error {
+	_, err := d.tx.n.Lookup(d.tx.t.Context(), key, Linearizable(), AtLeast(v))
+	if errors.Is(err, ErrNotFound) {
+		return nil
+	}
+	return err
 }

@@ -7,6 +7,7 @@ import (
 	"reflect"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/jsonvalue"
 )
 
 // codec converts values for the store. encoding/json leaves out what it cannot carry, and ignores
@@ -16,12 +17,14 @@ type codec[V any] struct {
 	marshal   func(V) ([]byte, error)
 	unmarshal func([]byte) (V, error)
 	shape     uint64 // of V; zero with Encode or Decode
+	types     *jsonvalue.Types
 }
 
 func newCodec[V any](o Options[V]) codec[V] {
 	c := codec[V]{marshal: o.Encode, unmarshal: o.Decode}
 	if o.Encode == nil && o.Decode == nil {
 		c.shape = shapeOf(reflect.TypeFor[V]())
+		c.types = new(jsonvalue.Types)
 	}
 	if o.Encode == nil {
 		c.marshal = func(v V) ([]byte, error) { return json.Marshal(v) }
@@ -41,7 +44,7 @@ func (c *codec[V]) encode(v V) ([]byte, error) {
 	if err != nil || c.shape == 0 {
 		return b, err
 	}
-	const advice = "set Options.Encode and Decode, or tag the field `json:\"-\"`"
+	const advice = "set Options.Encode and Decode, or tag the field `json:\"-\" kv:\"-\"`"
 	back, err := c.unmarshal(b)
 	if err != nil {
 		return nil, fmt.Errorf("%w: JSON cannot carry a %v (%w); %s",
@@ -50,7 +53,11 @@ func (c *codec[V]) encode(v V) ([]byte, error) {
 	if reflect.DeepEqual(v, back) {
 		return b, nil
 	}
-	if path, lost := lostIn(reflect.ValueOf(&v).Elem(), reflect.ValueOf(&back).Elem()); lost {
+	before, after := reflect.ValueOf(&v).Elem(), reflect.ValueOf(&back).Elem()
+	if err := c.types.CheckHidden(before, after); err != nil {
+		return nil, fmt.Errorf("%w: a cached %v: %w", kv.ErrInvalid, reflect.TypeFor[V](), err)
+	}
+	if path, lost := lostIn(before, after); lost {
 		return nil, fmt.Errorf("%w: JSON does not bring back (%v)%s as it was loaded; %s",
 			kv.ErrInvalid, reflect.TypeFor[V](), path, advice)
 	}

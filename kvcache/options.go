@@ -3,9 +3,11 @@ package kvcache
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/jsonvalue"
 )
 
 // Options configure a Cache. Prefix and TTL are required.
@@ -42,8 +44,10 @@ type Options[V any] struct {
 	// The default is encoding/json. If neither is set, a hit returns what was loaded:
 	//
 	//   - Get fails with kv.ErrInvalid for a value that would come back changed: an unexported
-	//     field that is set, an int in an any, a string that is no UTF-8. Fields with the tag
-	//     `json:"-"` are not checked, nor is the inside of a type with MarshalJSON or MarshalText.
+	//     field that is set, an int in an any, a string that is no UTF-8. A type with MarshalJSON
+	//     or MarshalText decides itself what it keeps.
+	//   - A field with the tag `json:"-"` also needs `kv:"-"`, which says that a hit may return it
+	//     empty. Otherwise New fails, or for a type of another module, a Get that would lose data.
 	//   - An entry that was written for other fields is loaded again, so V may change between
 	//     releases.
 	Encode func(V) ([]byte, error)
@@ -64,6 +68,11 @@ func (o *Options[V]) complete() error {
 		return invalid("Missing, Near, MaxStale and LoadTimeout must not be negative")
 	case o.StaleWhileRevalidate < 0 || o.StaleIfError < 0:
 		return invalid("StaleWhileRevalidate and StaleIfError must not be negative")
+	}
+	if o.Encode == nil && o.Decode == nil {
+		if err := jsonvalue.CheckTags(reflect.TypeFor[V]()); err != nil {
+			return invalid(err.Error())
+		}
 	}
 	o.TTL, o.Missing = min(o.TTL, forever), min(o.Missing, forever)
 	o.MaxStale = min(cmp.Or(o.MaxStale, 5*time.Second), forever)

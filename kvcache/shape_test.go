@@ -98,7 +98,7 @@ func TestWhatJSONCarries(t *testing.T) {
 		Raw     json.RawMessage
 		ByDay   map[time.Time]int
 		Tags    []string `json:",omitempty"`
-		Derived int      `json:"-"`
+		Derived int      `json:"-" kv:"-"`
 		Any     any
 		Bytes   []byte
 		Next    *row
@@ -132,3 +132,34 @@ func TestStoredFormats(t *testing.T) {
 		}
 	})
 }
+
+func TestAFieldThatJSONHidesIsRefused(t *testing.T) {
+	type account struct {
+		Name string
+		Hash string `json:"-"`
+	}
+	type decoded struct{ selfDecoding }
+	bubble(t, func(t *testing.T) {
+		n := kvtest.NewGroup(t, 1).Node(0)
+		_, err := kvcache.New(n, kvcache.Options[*account]{Prefix: "c:", TTL: time.Hour})
+		if !errors.Is(err, kv.ErrInvalid) {
+			t.Errorf("New: got %v, want ErrInvalid", err)
+		}
+		c, err := kvcache.New(n, kvcache.Options[decoded]{Prefix: "c:", TTL: time.Hour})
+		must(t, err)
+		defer c.Close()
+		_, err = c.Get(t.Context(), "k", func(context.Context) (decoded, error) {
+			return decoded{selfDecoding{Hash: "x"}}, nil
+		})
+		if !errors.Is(err, kv.ErrInvalid) {
+			t.Errorf("Get: got %v, want ErrInvalid", err)
+		}
+	})
+}
+
+// selfDecoding might fill its hidden field itself, so only a value shows that it does not.
+type selfDecoding struct {
+	Hash string `json:"-"`
+}
+
+func (*selfDecoding) UnmarshalJSON([]byte) error { return nil }

@@ -3,9 +3,11 @@ package kvqueue
 import (
 	"context"
 	"fmt"
+	"reflect"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/jsonvalue"
 	"github.com/hessonite/kv/internal/private"
 )
 
@@ -22,6 +24,7 @@ func Worker[T any](
 	}
 	private.Of(w).Name = "the worker of the queue " + q.name
 	private.Of(w).Grace = q.options.Grace
+	w.refusal = q.checkType(reflect.TypeFor[T]())
 	w.work = func(ctx context.Context, n *kv.Node) error {
 		return q.Work(ctx, n, workers,
 			func(ctx context.Context, j *Job[T]) error { return f(ctx, n, j) })
@@ -34,6 +37,8 @@ type worker struct {
 	private.Part[hook.Traits]
 
 	work func(context.Context, *kv.Node) error // nil after wrong arguments
+	// refusal says why the jobs' type cannot be used. It is nil if it can.
+	refusal error
 }
 
 // Prepare implements kv.Part.
@@ -42,7 +47,7 @@ func (w *worker) Prepare(context.Context, *kv.Node) error {
 		return fmt.Errorf("%w: Worker needs a queue, a function, and at least one worker",
 			kv.ErrInvalid)
 	}
-	return nil
+	return w.refusal
 }
 
 // Run works until ctx ends.
@@ -51,4 +56,12 @@ func (w *worker) Run(ctx context.Context, n *kv.Node) error {
 		return err
 	}
 	return w.work(ctx, n)
+}
+
+// checkType refuses a type of jobs that has a field which JSON would drop without being asked to.
+func (q *queue) checkType(t reflect.Type) error {
+	if err := jsonvalue.CheckTags(t); err != nil {
+		return fmt.Errorf("%w: the jobs of queue %q: %w", kv.ErrInvalid, q.name, err)
+	}
+	return nil
 }

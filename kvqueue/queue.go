@@ -150,7 +150,9 @@ func Coalesce(key string) PutOption { return func(c *putConfig) { c.coalesce = &
 // fails, it has written nothing.
 //
 // It fails with kv.ErrInvalid for a value that would not come back from JSON, such as one with data
-// in an unexported field. Export that field, or give it the tag json:"-".
+// in a field that is unexported or has the tag json:"-". To say that such a field is not to be
+// stored, add the tag kv:"-". Without that, Worker and Work refuse a type of your module that has an
+// exported field with json:"-".
 func (q *Queue[T]) Put(tx *kv.Tx, v T, opts ...PutOption) error {
 	_, err := q.add(tx, &v, opts)
 	return err

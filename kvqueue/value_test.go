@@ -3,7 +3,9 @@
 package kvqueue_test
 
 import (
+	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -34,6 +36,38 @@ func TestAJobThatWouldChangeIsRefused(t *testing.T) {
 			if !errors.Is(err, kv.ErrInvalid) {
 				t.Errorf("Repeat of %+v: got %v, want ErrInvalid", v, err)
 			}
+		}
+	})
+}
+
+func TestAJobWithAFieldThatJSONHidesIsRefused(t *testing.T) {
+	type mail struct {
+		To    string
+		Token string `json:"-"`
+	}
+	type draft struct {
+		To    string
+		Token string `json:"-" kv:"-"`
+	}
+	mails := kvqueue.New[mail]("mails", kvqueue.Options{})
+	drafts := kvqueue.New[draft]("drafts", kvqueue.Options{})
+	kvtest.Bubble(t, func(t *testing.T) {
+		ctx, n := t.Context(), kvtest.NewGroup(t, 1).Node(0)
+		send := func(context.Context, *kv.Node, *kvqueue.Job[mail]) error { return nil }
+		for call, err := range map[string]error{
+			"Worker": kvqueue.Worker(mails, 1, send).Prepare(ctx, n),
+			"Work":   mails.Work(ctx, n, 1, func(context.Context, *kvqueue.Job[mail]) error { return nil }),
+			"Put":    n.Transact(ctx, func(tx *kv.Tx) error { return mails.Put(tx, mail{"a", "b"}) }),
+		} {
+			if !errors.Is(err, kv.ErrInvalid) || !strings.Contains(err.Error(), "field Token") {
+				t.Errorf("%s: got %v, want an ErrInvalid that names the field", call, err)
+			}
+		}
+		keep := func(context.Context, *kv.Node, *kvqueue.Job[draft]) error { return nil }
+		err := errors.Join(kvqueue.Worker(drafts, 1, keep).Prepare(ctx, n),
+			n.Transact(ctx, func(tx *kv.Tx) error { return drafts.Put(tx, draft{"a", "b"}) }))
+		if err != nil {
+			t.Error(err)
 		}
 	})
 }

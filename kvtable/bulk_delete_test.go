@@ -155,3 +155,19 @@ func TestDeleteManyAgainstAModel(t *testing.T) {
 		})
 	}
 }
+
+func TestDeleteAllWithOneBoundSparesOtherTenants(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		ctx := t.Context()
+		users := New("users", func(u user) Key { return K(u.Email, u.Age) })
+		must(t, put(t, n, users, user{Email: "blue", Age: 9}, user{Email: "red", Age: 1},
+			user{Email: "red", Age: 7}, user{Email: "teal", Age: 1}))
+		for _, q := range []Query{{To: K("red", 5)}, {From: K("red", 5)}, {Until: K("red", 5)}} {
+			is(t, second(users.DeleteAll(ctx, n, q)), kv.ErrInvalid)
+		}
+		deleted, err := users.DeleteAll(ctx, n, Query{From: K(""), To: K("red", 5)})
+		if deleted != 2 || err != nil {
+			t.Errorf("with two bounds it has deleted %d, %v; want 2", deleted, err)
+		}
+	})
+}

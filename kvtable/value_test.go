@@ -3,6 +3,7 @@
 package kvtable
 
 import (
+	"bytes"
 	"errors"
 	"reflect"
 	"testing"
@@ -31,7 +32,7 @@ func TestARecordThatWouldChangeIsRefused(t *testing.T) {
 // Most values are not decoded again when they are written. These must be.
 func TestKeysThatWouldChangeAreRefused(t *testing.T) {
 	type visit struct {
-		Draft string   `json:"-"`
+		Draft string   `json:"-" kv:"-"`
 		Tags  []string `json:",omitempty"`
 		At    time.Time
 		Note  *[]string
@@ -86,7 +87,8 @@ func TestPlainTypesKeepUnknownFields(t *testing.T) {
 				return orders.Put(tx, v)
 			})
 			stored, _ := n.Get(ctx, key)
-			got := table.ParseJSON(stored[len("1 0 $ "):])
+			_, data, _ := bytes.Cut(stored, []byte(" $ "))
+			got := table.ParseJSON(data)
 			if len(got.Text) != len(old) || (err == nil) != keeps { // a field may move
 				t.Errorf("%s: got %s, %v", old, stored, err)
 			}

@@ -8,8 +8,9 @@ import (
 	"github.com/hessonite/kv/internal/table"
 )
 
-// Change is a committed change of a record, or one of the markers that a kv.Event can be. A record
-// also changes, with the same value, when it gets its keys for an index.
+// Change is a committed change of a record, or one of the markers that a kv.Event can be. Each
+// write of your code, a migration or kvctl is a change, and so is an expiry. What the table does to
+// maintain a record is none, such as adding its keys to a new index or lengthening its time to live.
 type Change[T any] struct {
 	ID      Key // zero: no record has changed; see Reset, Complete and kv.Progress
 	Value   T   // zero if Deleted

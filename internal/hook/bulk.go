@@ -27,6 +27,9 @@ type Gated interface {
 	Enter() error
 	// Leave gives a place back.
 	Leave()
+	// Reserve changes how many bytes a loop has of the host's memory for paused loops. It does not
+	// wait. If it fails, which is with kv.ErrOverloaded, the loop keeps what it had.
+	Reserve(had, wanted int) error
 }
 
 // Traced is any door of package kv. Read is kv.TableRead.

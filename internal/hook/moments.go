@@ -1,5 +1,7 @@
 package hook
 
+import "github.com/hessonite/kv/cluster"
+
 // Scope is what a call of a table may read.
 type Scope struct {
 	Prefix string // of all keys
@@ -23,4 +25,13 @@ type Moments[Reader any] interface {
 	// Snapshot calls f with a snapshot of the scope. If a read of f fails because it has left the
 	// home, or is the first and has got no snapshot, Snapshot calls f again, with a later one.
 	Snapshot(in Scope, f func(Reader) error) error
+}
+
+// Pinned is the door of a snapshot that Moments has made.
+type Pinned interface {
+	// LogEnds yields the slots that the snapshot has pinned so far, by their groups, each with where
+	// that group's log ended then. It costs no request.
+	LogEnds(yield func(cluster.SlotSet, cluster.Version) bool)
+	// HasSurvived fails with kv.ErrVersionGone if a failover has dropped a version of a key's group.
+	HasSurvived(key []byte, v cluster.Version) error
 }

@@ -79,7 +79,7 @@ func (c comparison) storesNothing(v reflect.Value) bool {
 		return false
 	}
 	for f, value := range v.Fields() {
-		if !value.IsZero() && (!c.inField || f.Tag.Get("json") != "-") {
+		if !value.IsZero() && (!c.inField || !isTaggedOut(f)) {
 			return true
 		}
 	}

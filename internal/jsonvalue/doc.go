@@ -5,7 +5,8 @@
 //
 // These differences do not count as a change, because programs rely on them:
 //
-//   - Fields that are tagged `json:"-"` are left out, and so are unexported locks.
+//   - Fields that are tagged `json:"-" kv:"-"` are left out, and so are locks. An unexported field
+//     needs only one of these tags, and a func, a channel or an XXX_ field only the first.
 //   - An empty slice or map may come back as nil.
 //   - What an interface holds comes back in the types of JSON, for example 7 as a float64.
 //   - A type that decodes itself decides what it keeps, as time.Time drops the name of its zone.

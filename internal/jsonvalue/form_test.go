@@ -149,7 +149,7 @@ func TestExactValuesComeBack(t *testing.T) {
 func TestOnlyWhatComesBackIsExact(t *testing.T) {
 	type tagged struct {
 		Name  string
-		Cache int `json:"-"`
+		Cache int `json:"-" kv:"-"`
 	}
 	type omits struct {
 		N nearlyZero `json:",omitzero"`

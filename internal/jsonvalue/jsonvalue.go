@@ -26,8 +26,8 @@ func (all *Types) Marshal(p any) (data []byte, exact bool, err error) {
 	if !t.plain || bytes.Contains(data, escapedReplacement) || bytes.Contains(data, replacement) ||
 		tooDeep(data) || mayHaveZone(data) {
 		err = check(all, v, data)
-	} else if t.hides {
-		err = comparison{types: all, undecoded: true}.compare(v, v)
+	} else {
+		err = checkPlain(all, t, v)
 	}
 	if err != nil {
 		return nil, false, err
@@ -59,6 +59,17 @@ func tooDeep(data []byte) bool {
 		bytes.Count(data, []byte("["))+bytes.Count(data, []byte("{")) > maxDepth && !json.Valid(data)
 }
 
+// checkPlain checks a value that can only lose the fields which JSON leaves out.
+func checkPlain(types *Types, t *typeInfo, v reflect.Value) error {
+	if err := types.CheckHidden(v, reflect.Value{}); err != nil {
+		return err
+	}
+	if !t.hides {
+		return nil
+	}
+	return comparison{types: types, undecoded: true}.compare(v, v)
+}
+
 func check(types *Types, before reflect.Value, data []byte) error {
 	back := reflect.New(before.Type())
 	if err := json.Unmarshal(data, back.Interface()); err != nil {
@@ -66,6 +77,9 @@ func check(types *Types, before reflect.Value, data []byte) error {
 	}
 	c := comparison{types: types}
 	after := back.Elem()
+	if err := types.CheckHidden(before, after); err != nil {
+		return err
+	}
 	if err := c.compare(before, after); err != nil {
 		return err
 	} else if replacesText(types, before, after, data) {

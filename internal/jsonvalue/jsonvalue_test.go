@@ -50,7 +50,7 @@ type (
 		ID int
 	}
 	secret struct {
-		Hash string `json:"-"`
+		Hash string `json:"-" kv:"-"`
 	}
 	ordinary struct {
 		base
@@ -59,7 +59,7 @@ type (
 		Tags  []string `json:",omitempty"`
 		At    *time.Time
 		Sizes map[int]float64
-		Hash  string `json:"-"`
+		Hash  string `json:"-" kv:"-"`
 		//lint:ignore U1000 the check looks at it by reflection
 		cache any
 		mu    sync.RWMutex

@@ -9,7 +9,7 @@ import (
 // This file finds the unexported fields whose data JSON would drop.
 
 var errUnexported = errors.New("it holds data but is not exported, so it would come back empty; " +
-	"export it, or give it the tag `json:\"-\"` if it is not to be stored")
+	"export it, or give it the tag `kv:\"-\"` if it is not to be stored")
 
 // Loses reports whether an unexported field of the struct t has lost data on its way through JSON.
 // v and back are its values before and after.
@@ -22,11 +22,16 @@ func Loses(t reflect.Type, f reflect.StructField, v, back reflect.Value) bool {
 func mayLose(t reflect.Type, f reflect.StructField) bool {
 	inner := withoutPointer(f.Type)
 	if f.IsExported() || f.Anonymous && inner.Kind() == reflect.Struct || f.Name == "_" ||
-		f.Tag.Get("json") == "-" || inner.PkgPath() == "sync" || t.PkgPath() == "sync" {
+		isTaggedOut(f) || inner.PkgPath() == "sync" || t.PkgPath() == "sync" {
 		return false
 	}
 	return !slices.Contains([]string{"state", "sizeCache", "unknownFields", "extensionFields"},
 		f.Name) || !isGenerated(t)
+}
+
+// isTaggedOut reports whether a tag says that a field is not stored.
+func isTaggedOut(f reflect.StructField) bool {
+	return f.Tag.Get("json") == "-" || (!f.IsExported() && f.Tag.Get("kv") == "-")
 }
 
 // isGenerated knows a protocol buffer by the type of its first field.

@@ -30,7 +30,7 @@ func (t *Table) ParseAs(id Key, it kv.Item, space *format.Record) (*format.Recor
 	if !it.Exists() {
 		return nil, nil
 	}
-	*space = format.Record{ID: id.Text, Expires: it.ExpiresAt}
+	*space = format.Record{ID: id.Text, Expires: it.ExpiresAt, Entry: it.Version}
 	if err := t.Keys.DecodeInto(space, it.Value); err != nil {
 		return nil, NoRecordError(it.Key)
 	}
@@ -50,13 +50,23 @@ func (t *Table) Write(tx *kv.Tx, s format.Schema, old, next *format.Record) erro
 			return err
 		}
 	}
-	t.Search.MakeRoom(s, next)
-	t.forgetMarks(tx, s, next)
-	c := format.Change{Layout: t.Keys, Schema: s, Old: old, Next: next}
+	return t.apply(tx, format.Change{Layout: t.Keys, Schema: s, Old: old, Next: next})
+}
+
+// Maintain is Write for a change of only the index keys, the markers or the expiry of a record,
+// which no user has asked for. Watches of the table leave it out.
+func (t *Table) Maintain(tx *kv.Tx, s format.Schema, old, next *format.Record) error {
+	c := format.Change{Layout: t.Keys, Schema: s, Old: old, Next: next, IsMaintenance: true}
+	return t.apply(tx, c)
+}
+
+func (t *Table) apply(tx *kv.Tx, c format.Change) error {
+	t.Search.MakeRoom(c.Schema, c.Next)
+	t.forgetMarks(tx, c.Schema, c.Next)
 	if err := c.Write(tx); err != nil {
-		return t.explainWriteError(next.ID, err)
+		return t.explainWriteError(c.Next.ID, err)
 	}
-	return t.FlagMigrations(tx, s, old, next)
+	return t.FlagMigrations(tx, c.Schema, c.Old, c.Next)
 }
 
 // explainWriteError turns an error of package format about a record into the one that users get.

@@ -90,18 +90,27 @@ func (q Query) checkRange(partitioned bool) error {
 				kv.ErrInvalid, bound.Quoted(), q.Prefix.Quoted())
 		}
 	}
+	if bound, found := q.OpenBound(); found && partitioned {
+		return fmt.Errorf("%w: the only bound, %.200s, lies within a partition, so the range "+
+			"would run on through other partitions; give its first part as Prefix",
+			kv.ErrInvalid, bound.Quoted())
+	}
+	return nil
+}
+
+// OpenBound returns a bound of several parts if neither a prefix nor a bound on the other side
+// confines the range. The range then runs on through keys with other first parts.
+func (q Query) OpenBound() (_ Key, found bool) {
 	closed := q.From.Text+q.Since.Text != "" && q.To.Text+q.Until.Text != ""
-	if !partitioned || closed || !q.Prefix.IsZero() {
-		return nil
+	if closed || !q.Prefix.IsZero() {
+		return Key{}, false
 	}
 	for _, bound := range []Key{q.From, q.To, q.Since, q.Until} {
 		if len(keypart.Split(bound.Text)) > 1 {
-			return fmt.Errorf("%w: the only bound, %.200s, lies within a partition, so the range "+
-				"would run on through other partitions; give its first part as Prefix",
-				kv.ErrInvalid, bound.Quoted())
+			return bound, true
 		}
 	}
-	return nil
+	return Key{}, false
 }
 
 // MaxSkip is more than any table has, and leaves room for a limit.

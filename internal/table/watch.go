@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/internal/table/keypart"
 )
 
@@ -39,7 +40,8 @@ func (t *Table) Watch(
 	return &Feed{t, n.Reader(ctx), prefix, n.Watch(ctx, t.Keys.Record(prefix.Text), from, opts...)}
 }
 
-// Run yields each change, after it has stored the value in v.
+// Run yields each change, after it has stored the value in v. It skips the writes that only
+// maintain a record.
 func (f *Feed) Run(v any, yield func(*Event, error) bool) {
 	t := f.table
 	var c Event
@@ -47,7 +49,10 @@ func (f *Feed) Run(v any, yield func(*Event, error) bool) {
 		yield(&c, err)
 		return
 	}
+	// While Follow makes its copy, an event may be the only one for its record, whoever wrote that.
+	isCopying := false
 	for e, err := range f.events {
+		isCopying = e.Reset || (isCopying && !e.Complete)
 		c = Event{Deleted: e.Deleted, Expired: e.Expired, Reset: e.Reset,
 			Complete: e.Complete, CutOff: e.CutOff, Position: e.Position()}
 		SetZero(v)
@@ -55,19 +60,17 @@ func (f *Feed) Run(v any, yield func(*Event, error) bool) {
 			c.ID = Key{keypart.Untagged(string(e.Key[len(t.Keys.Records()):]))}
 		}
 		if e.Value != nil && !e.Deleted {
-			err = t.decodeEvent(v, e)
+			var rec *format.Record
+			rec, err = t.Parse(kv.Item{Key: e.Key, Value: e.Value, Version: e.Version})
+			if err == nil && rec.IsMaintenance && !isCopying {
+				continue
+			}
+			if err == nil {
+				err = t.DecodeInto(v, rec)
+			}
 		}
 		if !yield(&c, err) || err != nil {
 			return
 		}
 	}
-}
-
-// decodeEvent decodes into v the record that an event has written.
-func (t *Table) decodeEvent(v any, e kv.Event) error {
-	rec, err := t.Parse(kv.Item{Key: e.Key, Value: e.Value, Version: e.Version})
-	if err != nil {
-		return err
-	}
-	return t.DecodeInto(v, rec)
 }

@@ -305,5 +305,5 @@ func (t *Table) Reindex(tx *kv.Tx, s format.Schema, old *format.Record, about st
 	if err != nil {
 		return err
 	}
-	return NamingRecords(t.Write(tx, s, old, &next))
+	return NamingRecords(t.Maintain(tx, s, old, &next))
 }

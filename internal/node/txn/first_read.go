@@ -72,6 +72,7 @@ func (tx *Tx) readFirst(slot cluster.Slot, m message) (a answer, done bool, _ er
 			defer tx.mu.Unlock()
 			t := tx.tokenFor(a.token, slot)
 			t.slots, t.pinned = first.slots, true
+			t.logEnd = a.version
 		case isLoss(first.err), errors.Is(first.err, kverr.ErrVersionGone),
 			errors.Is(first.err, kverr.ErrTooLarge):
 			first.err = errNotPinned
@@ -99,5 +100,6 @@ func (svc *Service) pinAndRead(ctx context.Context, s *state.Ownership, m messag
 		return answer{}, err
 	}
 	a.token = pinned.token
+	a.version = svc.logEnd(s)
 	return a, nil
 }

@@ -65,7 +65,11 @@ func (svc *Service) answerHere(
 	if m.kind == msgRead || m.kind == msgPage { // these need no copy on the heap
 		return svc.answerRead(ctx, s, &own)
 	}
-	return svc.answer(ctx, s, new(own))
+	a, err := svc.answer(ctx, s, new(own))
+	if err == nil && m.ofQuery {
+		a.version = svc.logEnd(s)
+	}
+	return a, err
 }
 
 // forward sends a message to another node. Operations that may have arrived are never sent again:

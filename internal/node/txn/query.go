@@ -7,7 +7,9 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/node/state"
 )
 
 // This file has the runs with which a query of a table sees one moment, although its caller has
@@ -81,4 +83,20 @@ func (svc *Service) SnapshotForQuery(
 		}
 	}
 	return svc.readSharedCut(ctx, prefix, f)
+}
+
+// LogEnds yields the slots that the snapshot of a query has pinned so far, by their groups, each
+// with where that group's log ended then. The snapshot shows no later write. The record at the end
+// need not be committed. A primary of v0.9 does not tell it, and its slots are left out.
+func (tx *Tx) LogEnds(yield func(cluster.SlotSet, cluster.Version) bool) {
+	for _, t := range tx.known() {
+		if !t.logEnd.IsZero() && !yield(t.slots, t.logEnd) {
+			return
+		}
+	}
+}
+
+// logEnd returns the version of the last record in this primary's log.
+func (svc *Service) logEnd(s *state.Ownership) cluster.Version {
+	return insync.VersionAt(svc.Config.Engine, s.Term, svc.Log.Last())
 }

@@ -44,7 +44,7 @@ func (c Call) Add(read kv.TableRead) {
 
 // End ends the query with the error that it returns.
 func (c Call) End(err error) {
-	c.Pause()
+	_ = c.Pause(0) // giving memory back cannot fail
 	if c.Traced() {
 		c.query.End(err)
 	}

@@ -7,13 +7,16 @@ import (
 )
 
 // This file bounds the memory of all queries together. A query is large once it holds or reads more
-// than the limits below, and then needs one of the few places at its host's gate.
+// than the limits below, and then needs one of the few places at its host's gate. While the body of
+// a loop runs, the loop holds no place, but a part of the host's memory for paused loops.
 
 const (
 	// SmallBytes is how much a query may hold without a place.
 	SmallBytes = 1 << 20
 	// smallRecords is how many records it may read without one.
 	smallRecords = 8192
+	// reserveStep is the unit in which a paused loop reserves memory, so that it seldom has to.
+	reserveStep = 256 << 10
 )
 
 // errNoPlace ends a run of Call.Repeat. No user sees it.
@@ -28,6 +31,7 @@ type place struct {
 	held     int // bytes
 	heldIdle int // of those, what it had when it last paused
 	records  int // that it has read since
+	reserved int // bytes of the host's memory for paused loops
 }
 
 // Repeat calls run, which must begin the query anew each time. If the query turns out to be large
@@ -79,15 +83,30 @@ func (c Call) Read(records int) error {
 
 // Pause gives up the query's place. A loop calls it before its body, which may take any time, and
 // may run queries itself. The loop needs a place again only if it does much for one further record.
-func (c Call) Pause() {
+//
+// holds is how many bytes the loop keeps meanwhile. Pause fails with kv.ErrOverloaded if the host
+// has no room for them. It does not wait, because the loops that have the room may never end.
+func (c Call) Pause(holds int) error {
 	p := c.place
 	if p == nil {
-		return
+		return nil
 	}
 	if p.isTaken {
 		p.gate.Leave()
 	}
-	*p = place{gate: p.gate, held: p.held, heldIdle: p.held}
+	*p = place{gate: p.gate, held: p.held, heldIdle: p.held, reserved: p.reserved}
+	wanted := 0
+	if holds > SmallBytes {
+		wanted = (holds/reserveStep + 1) * reserveStep
+	}
+	if wanted == p.reserved {
+		return nil
+	}
+	if err := p.gate.Reserve(p.reserved, wanted); err != nil {
+		return err
+	}
+	p.reserved = wanted
+	return nil
 }
 
 // take gets a place, unless the query has one. If none is free, it returns errNoPlace to a query

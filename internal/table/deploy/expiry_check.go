@@ -189,7 +189,7 @@ func (l *lengthening) lengthen(tx *kv.Tx, s format.Schema, old *format.Record) e
 	if rank > l.Rank() {
 		next.Rank, next.HasRank = l.Rank(), true
 	}
-	err := l.Write(tx, s, old, &next)
+	err := l.Maintain(tx, s, old, &next)
 	if errors.Is(err, table.ErrTaken) { // the check reports it, and it must not hold up the others
 		return nil
 	}

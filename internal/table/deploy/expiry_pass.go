@@ -251,10 +251,10 @@ func (p *expiryPass) apply(tx *kv.Tx, s format.Schema, old *format.Record) error
 			return err
 		}
 	}
-	err := p.Write(tx, s, old, &next)
+	err := p.Maintain(tx, s, old, &next)
 	if errors.Is(err, table.ErrTaken) { // the check reports it, and it must not hold up the others
 		next.Expires = old.Expires
-		return p.Write(tx, s, old, &next)
+		return p.Maintain(tx, s, old, &next)
 	}
 	return err
 }

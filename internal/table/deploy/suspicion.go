@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/jsonvalue"
 	"github.com/hessonite/kv/internal/table"
 	"github.com/hessonite/kv/internal/table/format"
@@ -53,9 +54,23 @@ type suspicion struct {
 	buffer []string // for its keys
 }
 
+// checkTags refuses a type with a field that JSON would drop, although no tag asks the store to.
+func (s *startup) checkTags() error {
+	if s.Options.Codec != nil {
+		return nil
+	}
+	if err := jsonvalue.CheckTags(s.ValueType); err != nil {
+		return fmt.Errorf("%w: table %q: %w", kv.ErrInvalid, s.Name, err)
+	}
+	return nil
+}
+
 // examine fails with ErrSchema if a stored record contradicts the declaration.
 func (s *startup) examine(ctx context.Context) error {
 	if err := s.checkDropped(); err != nil {
+		return err
+	}
+	if err := s.checkTags(); err != nil {
 		return err
 	}
 	sus := &suspicion{startup: s, value: s.NewValue()}

@@ -54,11 +54,15 @@ type Change struct {
 	Anew bool
 	// Reserved is for a change that belongs to a deletion, which a full store must still take.
 	Reserved bool
+	// IsMaintenance is for a change of only the index keys, the markers or the expiry, which no
+	// user has asked for. The watch of a table leaves it out.
+	IsMaintenance bool
 }
 
 // Write adds the change to a transaction. If it fails, it has written nothing. Its own errors are
-// *TakenError, ErrExpires and kv.ErrTooLarge.
+// *TakenError, ErrExpires and kv.ErrTooLarge. It sets Created and IsMaintenance in the next record.
 func (c Change) Write(tx *kv.Tx) error {
+	c.setProvenance()
 	value := c.Encode(c.Next)
 	if err := c.check(tx, value); err != nil {
 		return err

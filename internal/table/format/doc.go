@@ -4,6 +4,7 @@
 //	layout.go      the keys of a table
 //	record.go      the value of a record; raw.go parses only parts of it
 //	markers.go     its rank and its dirty markers
+//	provenance.go  since when it exists, and whether its last write only maintained it
 //	rank*.go       the ranks of declarations and records, and how they derive from earlier releases
 //	expiry_pass.go how far Expires.N has got, and what it waits for
 //	schema.go      the list of indexes

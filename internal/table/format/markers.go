@@ -6,10 +6,13 @@ import (
 	"strings"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
 )
 
 // This file has the listing $0 in the head of a record. It belongs to no index, and holds the
-// record's rank and its dirty markers, such as: $0 #3 +fill-plan ~copy-street
+// record's rank, its dirty markers, and the two words of provenance.go, such as:
+//
+//	$0 #3 +fill-plan ~copy-street @1042 =
 //
 // v0.9 takes it for the listing of a dropped index, and leaves it out when it writes the record.
 
@@ -19,6 +22,9 @@ const (
 	rankSign     = '#'
 	dueSign      = '+'
 	changedSign  = '~'
+	createdSign  = '@'
+	// maintenanceSign is a whole word.
+	maintenanceSign = '='
 )
 
 // Marker says that a process which does not name a migration has written a record after that
@@ -76,7 +82,7 @@ func (l Layout) Marker(migration, id string) []byte {
 
 // appendState appends the listing $0, unless it would be empty.
 func (r *Record) appendState(b []byte) []byte {
-	if !r.HasRank && len(r.Markers) == 0 {
+	if !r.HasRank && len(r.Markers) == 0 && r.Created == 0 && !r.IsMaintenance {
 		return b
 	}
 	b = append(b, " "+stateListing...)
@@ -89,6 +95,12 @@ func (r *Record) appendState(b []byte) []byte {
 			sign = dueSign
 		}
 		b = append(append(b, ' ', sign), m.Migration...)
+	}
+	if r.Created != 0 {
+		b = strconv.AppendUint(append(b, ' ', createdSign), uint64(r.Created), 10)
+	}
+	if r.IsMaintenance {
+		b = append(b, ' ', maintenanceSign)
 	}
 	return b
 }
@@ -129,6 +141,13 @@ func (r *Record) decodeStateWord(word string) bool {
 	case dueSign, changedSign:
 		r.Markers = r.Markers.With(Marker{Migration: text, Due: sign == dueSign})
 		return IsName(text) && len(r.Markers) <= MaxIndexKeys
+	case createdSign:
+		lsn, err := strconv.ParseUint(text, 10, 64)
+		r.Created = cluster.LSN(lsn)
+		return err == nil
+	case maintenanceSign:
+		r.IsMaintenance = true
+		return text == ""
 	}
 	return false
 }
@@ -158,6 +177,8 @@ func (l Layout) SetMarkers(tx *kv.Tx, old *Record, markers Markers) {
 	next := *old
 	next.Markers = markers
 	c := Change{Layout: l, Old: old, Next: &next, Reserved: len(markers) <= len(old.Markers)}
+	c.IsMaintenance = true
+	c.setProvenance()
 	c.writeMarkers(tx)
 	tx.Set(l.Record(old.ID), l.Encode(&next), c.options(0)...)
 }

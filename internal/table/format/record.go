@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/table/keypart"
 )
 
@@ -27,6 +28,16 @@ type Record struct {
 	Rank    int
 	HasRank bool
 	Markers Markers
+
+	// These two fields describe the write that stored the record, and Change.Write sets them.
+	// IsMaintenance says that the write left the value as it was, and that no user asked for it.
+	IsMaintenance bool
+	// Created is an LSN at which the record already existed. It is 0 after an insert, for which the
+	// version of the entry tells that.
+	Created cluster.LSN
+
+	// Entry is the version of the store's entry. It is zero if the record was not read from there.
+	Entry kv.Version
 }
 
 // Listing is what a record has in one index.
@@ -145,6 +156,7 @@ func (l Layout) Decode(it kv.Item) (*Record, error) {
 		return nil, err
 	}
 	r.Expires = it.ExpiresAt
+	r.Entry = it.Version
 	return r, nil
 }
 

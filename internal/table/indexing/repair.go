@@ -167,7 +167,7 @@ func freeKey(
 	next := *holder
 	next.Indexed = slices.Clone(holder.Indexed)
 	next.In(number).Claimed = false
-	return true, t.Write(tx, s, holder, &next)
+	return true, t.Maintain(tx, s, holder, &next)
 }
 
 // addResult counts the records that a step has repaired, and keeps the errors of those that it has

@@ -57,6 +57,7 @@ type plan struct {
 	sawEnd      bool              // the result relies on the end of a range
 	onlyRanks   map[string]string // by ID: see noteOnlyRank
 	given       *givenIDs         // only for a loop
+	start       *loopStart        // only for a loop that continues on a later snapshot
 
 	terms     []*term
 	series    int          // of the terms, for bulkread.Keys
@@ -69,6 +70,7 @@ type plan struct {
 
 	reads     kv.TableRead // of the table itself
 	bytesRead int          // of its records
+	readAhead int          // how many records the present batch has
 }
 
 // newPlan returns a plan that decodes its records into value. The caller must close it.

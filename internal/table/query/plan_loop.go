@@ -10,12 +10,15 @@ import "github.com/hessonite/kv/internal/table"
 type givenIDs struct {
 	ids  map[string]bool
 	held int // bytes
+	// isFrozen says that the host has no memory for further IDs.
+	isFrozen bool
+	last     int // the bytes of the last ID, as held counts them
 }
 
 func (g *givenIDs) has(id []byte) bool { return g != nil && g.ids[string(id)] }
 
 // isFull reports whether the set may lack some.
-func (g *givenIDs) isFull() bool { return g.held > MaxHeld }
+func (g *givenIDs) isFull() bool { return g.held > MaxHeld || g.isFrozen }
 
 func (g *givenIDs) add(id []byte) {
 	if g == nil || g.isFull() {
@@ -25,7 +28,15 @@ func (g *givenIDs) add(id []byte) {
 		g.ids = map[string]bool{}
 	}
 	g.ids[string(id)] = true
-	g.held += len(id) + heldPerID
+	g.last = len(id) + heldPerID
+	g.held += g.last
+}
+
+// freeze makes the set take no further ID, and no longer counts the last one, which did not fit.
+func (g *givenIDs) freeze() {
+	g.isFrozen = true
+	g.held -= g.last
+	g.last = 0
 }
 
 // mayMeetAgain reports whether the plan reads records by other means than one walk of its order, so

@@ -32,23 +32,22 @@ type loop struct {
 	call  bulkread.Call
 	query table.Query
 	value any         // a *T, into which each record is decoded
-	yield func() bool // takes value
+	body  func() bool // takes value
+	err   error       // what has stopped the loop in place of its body
 
 	// How far it has come, in case it loses its snapshot.
 	yielded     int
 	first, last string // the ranks of the records that it has yielded
 	given       givenIDs
 	span        table.Span // of the order, at its start
+	start       loopStart
 }
 
 // All calls yield when it has decoded a value into v, or has failed.
 func (sel *Selection) All(r kv.Reader, q *table.Query, v any, yield func(error) bool) {
 	r, call := bulkread.Begin(r)
 	l := &loop{Selection: sel, call: call, query: *q, value: v}
-	l.yield = func() bool {
-		call.Pause()
-		return yield(nil)
-	}
+	l.body = func() bool { return yield(nil) }
 	if err := l.run(r); err != nil {
 		table.SetZero(v)
 		yield(err)
@@ -61,7 +60,25 @@ func (l *loop) run(r kv.Reader) (err error) {
 	if err := l.check(l.query); err != nil {
 		return err
 	}
-	return runGated(r, l.call, func() error { return l.runAtOneMoment(r) })
+	err = runGated(r, l.call, func() error { return l.runAtOneMoment(r) })
+	return cmp.Or(l.err, err)
+}
+
+// yield runs the body with the record that a plan has decoded, and reports whether the loop goes on.
+// The body may take any time, so the loop exchanges its place at the gate for a part of the memory
+// that the host has for paused loops.
+func (l *loop) yield(p *plan) bool {
+	needed := p.held
+	if batch := p.readAhead * p.recordSize(); batch > bulkread.SmallBytes {
+		needed += min(batch, kv.MaxValueSize)
+	}
+	l.err = l.call.Pause(needed + l.given.held)
+	if l.err != nil && l.yielded > 1 && l.given.held > 0 {
+		// Further IDs matter only if the loop loses its snapshot, so it goes on without them.
+		l.given.freeze()
+		l.err = l.call.Pause(needed + l.given.held)
+	}
+	return l.err == nil && l.body()
 }
 
 // runAtOneMoment runs the loop in the cheapest way that shows it the records of one moment.
@@ -151,7 +168,7 @@ func (s *shortPage) yieldAll() error {
 		if err := s.plan.decode(&rec); err != nil {
 			return err
 		}
-		if !s.yield() {
+		if !s.yield(s.plan) {
 			break
 		}
 	}
@@ -179,7 +196,7 @@ func (l *loop) runOnce(r kv.Reader) error {
 		p.given = &l.given
 	}
 	p.left = l.limit()
-	p.give = l.yield
+	p.give = func() bool { return l.yield(p) }
 	return p.run()
 }
 
@@ -187,6 +204,7 @@ func (l *loop) runOnce(r kv.Reader) error {
 //
 // If records keep their ranks, it goes on behind the last one. Otherwise a record may have moved
 // behind the loop, so it passes over the whole order again for the IDs that it has not yielded.
+// Either way, it skips the records that were inserted since its start.
 func (l *loop) runInSnapshot(r kv.Reader) error {
 	p := newPlan(l.Selection, r, l.call, l.value)
 	defer p.close()
@@ -213,15 +231,24 @@ func (l *loop) runInSnapshot(r kv.Reader) error {
 		p.position = l.first
 		p.skip = 0
 	}
+	if l.yielded > 0 {
+		l.start.resume()
+		p.start = &l.start
+	}
 	p.left = l.limit() - l.yielded
+	isFirst := true // of this snapshot
 	p.give = func() bool {
+		if isFirst {
+			isFirst = false
+			l.start.note(r)
+		}
 		if l.yielded == 0 {
 			l.first = p.position
 			l.span = p.order.span
 		}
 		l.last = p.position
 		l.yielded++
-		return l.yield()
+		return l.yield(p)
 	}
 	return p.run()
 }

@@ -294,8 +294,12 @@ func (l *loader) putOver(tx *kv.Tx, s format.Schema, it kv.Item, d table.Draft) 
 	}
 	l.Search.MakeRoom(s, &next)
 	mayBeStored := old != nil && old.Expires.Equal(next.Expires) && !next.Indexed.Marked()
-	if mayBeStored && bytes.Equal(l.Keys.Encode(&next), it.Value) {
-		return rowEqual, nil
+	if mayBeStored {
+		next.Created = old.Created
+		next.IsMaintenance = old.IsMaintenance
+		if bytes.Equal(l.Keys.Encode(&next), it.Value) {
+			return rowEqual, nil
+		}
 	}
 	if err := l.CheckParents(tx, s, old, d); err != nil {
 		return 0, err

@@ -76,7 +76,7 @@ func (w *writing) set(ctx context.Context, e admin.Entry) error {
 	if w.TTL > 0 && format.IsOrder(e.Key) { // a full store must still delete a record
 		opts = append(opts, kv.Reserved())
 	}
-	err := w.n.Set(ctx, e.Key, e.Value, opts...)
+	err := w.n.Set(ctx, e.Key, format.AsUserWrite(e.Key, e.Value), opts...)
 	if err == nil {
 		w.outcome.Done = 1
 	}
@@ -210,6 +210,7 @@ func (w *writing) load(ctx context.Context) error {
 		if w.loadsAsRecord(e) {
 			records = append(records, e)
 		} else {
+			e.Value = format.AsUserWrite(e.Key, e.Value)
 			i := owners[cluster.KeySlot(e.Key)]
 			groups[i] = append(groups[i], e)
 		}
@@ -281,7 +282,7 @@ func (w *writing) missing(entries []admin.Entry, items []kv.Item) (missing []adm
 		switch it := items[i]; {
 		case !it.Exists():
 			missing = append(missing, e)
-		case bytes.Equal(it.Value, e.Value):
+		case bytes.Equal(format.AsUserWrite(e.Key, it.Value), e.Value):
 			w.outcome.Same++
 		default:
 			w.outcome.LeftOut = append(w.outcome.LeftOut,

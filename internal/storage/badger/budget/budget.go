@@ -20,6 +20,8 @@ const (
 	// than leastQueries, a slow one would stop all others.
 	bytesPerQuery = 128 << 20
 	leastQueries  = 2
+	// Paused loops over tables together hold a quarter of the budget, or leastForLoops.
+	leastForLoops = 64 << 20
 )
 
 // Sizes of a memtable. With a larger one, compactions write less.
@@ -49,6 +51,7 @@ type Host struct {
 	mu      sync.Mutex // taken alone
 	engines int64
 	planned int64
+	loops   int64 // the bytes that paused loops hold
 }
 
 // New returns a budget of so many bytes. 0 means what the limits of the process allow. cached is the
@@ -93,4 +96,17 @@ func (h *Host) States() int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return min(h.bytes/8, 2*cache.MaxStateBytes) / max(h.engines, 2)
+}
+
+// ReserveForLoop changes how many bytes a loop over a table holds while its body runs, and reports
+// whether there is room. A loop that is the only one always gets it.
+func (h *Host) ReserveForLoop(had, wanted int64) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	others := h.loops - had
+	if wanted > had && others > 0 && others+wanted > max(h.bytes/4, leastForLoops) {
+		return false
+	}
+	h.loops = others + wanted
+	return true
 }
