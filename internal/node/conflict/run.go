@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -35,6 +36,7 @@ type Run struct {
 	view  *view // of a snapshot
 	// captured means that the run only keeps a capture of the store alive: see Release.
 	captured bool
+	overdue  atomic.Int64 // of a snapshot: see SetOverdue
 
 	// These are of the snapshot of a query: see MarkQuery.
 	ofQuery  bool

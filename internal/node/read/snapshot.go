@@ -67,7 +67,8 @@ func (srv *Server) AwaitPinned(
 func (srv *Server) SnapshotCount(
 	ctx context.Context, run *conflict.Run, q scan.KeyQuery, isFirst bool, lastsUntil int64,
 ) (count int, cursor []byte, _ error) {
-	if isFirst && srv.table.IsRangeUnwritten(run, q.Range) {
+	// On a full disk, the store's count would leave out what has become overdue since the pin.
+	if isFirst && srv.writes.CanExpire() && srv.table.IsRangeUnwritten(run, q.Range) {
 		stored, err := srv.countStored(ctx, q, min(q.Limit, maxTallied), lastsUntil)
 		if err != nil {
 			return 0, nil, err
@@ -81,11 +82,7 @@ func (srv *Server) SnapshotCount(
 			return 0, nil, err
 		}
 		q.KeysOnly, q.Limit = true, min(limit-count, pageKeys)
-		page, err := srv.storedPage(ctx, q)
-		if err != nil {
-			return 0, nil, err
-		}
-		page, err = srv.table.RestorePage(run, q, page)
+		page, err := srv.pinnedPage(ctx, run, q)
 		if err != nil {
 			return 0, nil, err
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admit"
+	"github.com/hessonite/kv/internal/clock/clustertime"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/insync"
@@ -114,7 +115,7 @@ func awaitRoom(ctx context.Context, r *insync.Term, bytes int) bool {
 }
 
 // Expire appends the deletion of an entry that has expired. gone is false if the key holds
-// something else now. lsn is the LSN of the key's newest record in the log.
+// something else now. lsn is the LSN of the key's newest record in the log, also with ErrOverdue.
 func (srv *Server) Expire(
 	r *insync.Term, slot cluster.Slot, key []byte,
 ) (lsn cluster.LSN, gone bool, err error) {
@@ -140,8 +141,10 @@ func (srv *Server) Expire(
 			srv.cfg.Earliest()-cur.ExpiresAt < conflict.LockLimit.Milliseconds() {
 		return 0, false, errHeld
 	}
-	// A commit on a full disk would fail the node.
-	if err := srv.engine.Reserve(0); err != nil && (srv.disk == nil || !srv.disk.MayExpire()) {
+	if err := srv.checkRoomToExpire(); err != nil {
+		if cur.ExpiresAt <= srv.cfg.Earliest()-OverdueAfter.Milliseconds() {
+			return cur.LSN, false, ErrOverdue
+		}
 		return 0, false, kverr.Both(kverr.ErrFull, err)
 	}
 	lsn, err = srv.CommitLocked(r, []record.Record{expiryOf(slot, key)})
@@ -151,6 +154,18 @@ func (srv *Server) Expire(
 	return lsn, err == nil, err
 }
 
+// checkRoomToExpire returns an error if the disk is so full that a commit would fail the node.
+func (srv *Server) checkRoomToExpire() error {
+	err := srv.engine.Reserve(0)
+	if err != nil && srv.disk != nil && srv.disk.MayExpire() {
+		return nil
+	}
+	return err
+}
+
+// CanExpire reports whether the store has space for the deletions of expired entries.
+func (srv *Server) CanExpire() bool { return srv.checkRoomToExpire() == nil }
+
 // expiryOf returns the tombstone of an entry that has expired.
 func expiryOf(slot cluster.Slot, key []byte) record.Record {
 	return record.Record{Slot: slot, Key: key, Tombstone: true, Expired: true}
@@ -158,9 +173,17 @@ func expiryOf(slot cluster.Slot, key []byte) record.Record {
 
 var errHeld = errors.New("a transaction holds the key")
 
+// OverdueAfter is how long after its expiry an entry is gone for readers even if its deletion is not
+// in the log. The clocks of two nodes differ by less, so no later primary shows the entry again.
+const OverdueAfter = clustertime.MaxDoubt
+
+// ErrOverdue says that Expire could not append a deletion because the disk is full, and that the
+// entry has expired at least OverdueAfter ago. Readers leave it out.
+var ErrOverdue = errors.New("the disk has no space for the deletion of an expired entry")
+
 // StaysVisible reports whether Expire could not append the deletion, because the key or all writes
-// are held, or the disk is full. Readers still get the entry then: nobody may see it as gone before
-// the log says so.
+// are held, or the disk is full and the entry is not overdue yet. Readers still get the entry then,
+// because it might come back after they have seen it as gone.
 func StaysVisible(err error) bool {
 	return err == errHeld || errors.Is(err, replog.ErrGateClosed) || errors.Is(err, kverr.ErrFull)
 }
