@@ -166,8 +166,8 @@ var (
 	ErrEncryptionKey = storage.ErrKey
 	// ErrDamaged means that a file in Options.Dir is missing, truncated or fails its checksum.
 	// Package kvhost then fetches the data from another replica. If the error names a key of the
-	// only copy, set or delete that key. Otherwise restore a backup into an empty directory, or
-	// open an empty one and let the node follow the primary.
+	// only copy, set or delete that key. Otherwise restore a backup into an empty directory, open
+	// an empty one and let the node follow the primary, or run kvctl repair.
 	ErrDamaged = storage.ErrDamaged
 	// ErrDisk means that the disk is full, read-only or broken, or that the process lacks
 	// permission or file descriptors. Repair that. Package kvhost then reopens its nodes; others

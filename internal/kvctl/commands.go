@@ -44,7 +44,7 @@ func sections() []section {
 			jobs.SchedulesCommand()}, jobs.SteeringCommands()...)},
 		{"Backups and repairs", []console.Command{
 			backup.VerifyCommand(), backup.RestoreCommand(), backup.KeygenCommand(),
-			backup.RecoverCommand(), backup.StandaloneCommand(),
+			backup.RepairCommand(), backup.RecoverCommand(), backup.StandaloneCommand(),
 		}},
 		{"About kvctl", []console.Command{helpCommand(), completionCommand(), versionCommand()}},
 		{"Hosts of a cluster", []console.Command{

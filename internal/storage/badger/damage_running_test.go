@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"errors"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -102,19 +101,21 @@ func TestMemberFindsAFlippedBitInATable(t *testing.T) {
 	}
 }
 
-func TestOnlyCopyPassesNothingOnAfterMergingABadTable(t *testing.T) {
+func TestOnlyCopyFailsAfterMergingABadTable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := withBadTable(t, false, true)
 		compactOnce(e)
 		_, err := valueOfKey(e, "k")
-		wantDamage(t, err, `"k"`)
-		put(t, e, new(cluster.LSN(1)), "k", 6)
-		wantDamage(t, e.Damage(), datadir.TaintFile)
-		wantDamage(t, captureOfKey(t, e, "k"), datadir.TaintFile)
-		check(t, os.Remove(filepath.Join(storeDir(e), datadir.TaintFile)))
-		check(t, captureOfKey(t, e, "k"))
-		time.Sleep(2 * minScrubRest)
-		check(t, e.Damage())
+		wantDamage(t, err, datadir.TaintFile)
+		wantDamage(t, e.Fault(), datadir.TaintFile)
+		_ = e.Close() // it reports the fault
+		refused(t, e.o, storage.ErrDamaged, datadir.TaintFile, "kvctl repair")
+		if got := repaired(t, e.o); got.Blocks != 0 || got.Corrected != 1 || got.Undone == 0 {
+			t.Errorf("the repair reports %+v", got)
+		}
+		if got, err := valueOfKey(openTest(t, e.o), "k"); got != "vvvvvv" {
+			t.Errorf("got %q, %v", got, err)
+		}
 	})
 }
 

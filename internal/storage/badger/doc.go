@@ -63,13 +63,17 @@
 // the safe position cannot be repaired: the engine keeps what it can read, but the store no longer
 // counts as complete.
 //
-// Three empty files beside the tables tell the next Open to check more:
+// If a compaction has merged a damaged table, the store fails, and Open refuses it for as long as
+// the empty file TAINTED exists. The only copy keeps the compaction's inputs, from which [Repair]
+// recovers all sound blocks.
+//
+// Three other empty files beside the tables tell the next Open to check more:
 //
 //   - SUSPECT is written when damage was found. Open then checks everything.
 //   - UNVERIFIED exists from a start after a crash until the scrub has verified all tables. After
 //     another crash, Open verifies them all.
-//   - RECOUNT is written when a bit was corrected, or by an operator. Open counts the keys of an
-//     only copy, and accepts the result.
+//   - RECOUNT is written when a bit was corrected, by a repair, or by an operator. Open counts the
+//     keys of an only copy, and accepts the result.
 //
 // # Copied directories
 //
@@ -222,6 +226,7 @@
 //	vlog        the files of the value log, and their ledger
 //	mapped      memory maps
 //	diskerr     errors with a remedy
+//	repair      the removal of damaged blocks from a closed database
 //	guard       guards against Badger's defects
 //
 // None of them knows the engine.

@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/mapped"
 )
 
 // Badger reads its tables and value logs through memory maps. If the disk does not deliver a page,
@@ -23,7 +24,7 @@ func faults() (before bool) { return debug.SetPanicOnFault(true) }
 func (s *store) guard(before bool, err *error) {
 	debug.SetPanicOnFault(before)
 	if cause := recover(); cause != nil {
-		*err = fmt.Errorf("%w: %s cannot be read: %v", storage.ErrDisk, s.dir, cause)
+		*err = fmt.Errorf("%w: %s cannot be read: %v", storage.ErrDisk, s.dir, mapped.Describe(cause))
 		s.monitor.Panicked()
 		s.monitor.Fail(*err)
 	} else if *err != nil && !s.alone.Load() && errors.Is(*err, storage.ErrDamaged) {

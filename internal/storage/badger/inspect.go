@@ -10,7 +10,6 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
@@ -30,14 +29,7 @@ type Inspection struct {
 // Inspect checks the directory of a store that is not open, and changes nothing in it. Its errors
 // are those of Open. If the directory is encrypted, its key must be among the secrets.
 func Inspect(ctx context.Context, dir string, secrets ...[]byte) (found Inspection, err error) {
-	keys, err := crypt.NewKeys(secrets...)
-	if err != nil {
-		return found, fmt.Errorf("%w: %w", storage.ErrOptions, err)
-	}
-	if !Exists(dir) {
-		return found, diskerr.Damaged("%s has no %s", dir, datadir.MetaFile)
-	}
-	d, err := datadir.Open((&Options{Dir: dir, Keys: keys}).directory())
+	d, err := openStopped(dir, secrets)
 	if err != nil {
 		return found, err
 	}

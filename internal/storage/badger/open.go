@@ -198,6 +198,9 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 	if err := d.Verify(ctx, name, check); err != nil {
 		return nil, err
 	}
+	if err := datadir.AcceptTaint(d.FS, d.File(name), e.alone.Load()); err != nil {
+		return nil, diskerr.Explain(d.Path, err)
+	}
 	if err := e.noteUnverified(d.File(name), check.Partial); err != nil {
 		return nil, diskerr.Explain(d.Path, err)
 	}

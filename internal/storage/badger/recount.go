@@ -12,7 +12,7 @@ import (
 // If Open counts other keys than the ring says, keys may be lost, so it refuses the store. But a
 // write that has missed its key in a damaged table has counted it twice, and then every entry is
 // intact once the table is corrected. So a store that is alone accepts what it counts if it has
-// guard.RecountFile. A correction leaves that file, and an operator may create it.
+// guard.RecountFile. A correction or a repair leaves that file, and an operator may create it.
 
 func (c *content) recountPath() string { return filepath.Join(c.dir, guard.RecountFile) }
 
@@ -30,16 +30,22 @@ func (c *content) takeCounted(f *stats.Store) error {
 	}
 	for i := range f.Shards {
 		stored := &c.stats.Shards[i].Stored
+		if sameCounts(i, f.Shards[i].Stored, *stored) != nil {
+			c.recounted = append(c.recounted, cluster.Shard(i))
+		}
 		stored.Entries, stored.Tombstones = f.Shards[i].Entries, f.Shards[i].Tombstones
 	}
-	c.recounted = true
 	c.findings.setFile(fmt.Errorf("the keys were counted anew: %w", err))
 	return c.takeStored(f)
 }
 
-// storeCounts replaces the counts in the ring, if takeCounted has corrected them.
+// storeCounts replaces the counts in the ring, if takeCounted may have corrected them. Its commit
+// also notes whether the key index can be trusted.
+//
+// The log does not tell of keys that are lost. So a replica or a backup must not continue from an
+// earlier state: each shard whose counts were wrong gets a new horizon, and the journal begins anew.
 func (c *content) storeCounts() error {
-	if !c.recounted {
+	if !c.mayRecount() {
 		return nil
 	}
 	b := c.begin()
@@ -47,7 +53,15 @@ func (c *content) storeCounts() error {
 	for s := range cluster.NumShards {
 		b.d.Shard(cluster.Shard(s))
 	}
-	return b.commitBase(c.base.LSN)
+	lsn := c.base.LSN
+	for _, s := range c.recounted {
+		shard := b.d.Shard(s)
+		shard.Changed, shard.Horizon = &lsn, &lsn
+		shard.Generation = new(c.stats.Shards[s].Generation + 1)
+		b.horizons = true
+		c.tail.Store(nil)
+	}
+	return b.commitBase(lsn)
 }
 
 // endRecount removes guard.RecountFile, once right counts are safe. If that fails, the next Open

@@ -270,7 +270,7 @@ func TestTableThatIsMendedAfterACompactionHasReadIt(t *testing.T) {
 		opened <- e
 		balanceFlip(t, e.o.Dir)()
 		time.Sleep(firstCompaction)
-		wantDamage(t, e.Damage(), datadir.TaintFile)
+		wantDamage(t, e.Fault(), datadir.TaintFile)
 	})
 }
 

@@ -64,6 +64,7 @@ func (s *store) followNewTables() (err error) {
 
 // lookup is txn.Get from verified blocks.
 func (s *store) lookup(txn *badger.Txn, key []byte) (item *badger.Item, err error) {
+	defer s.guard(faults(), &err)
 	get := func() { item, err = txn.Get(key) }
 	if damage := s.verifyLookup(key, txn.ReadTs(), get); damage != nil {
 		return nil, damage

@@ -20,6 +20,7 @@ const (
 	CutShort   DamageWay = "cut short"
 	RemoveFile DamageWay = "missing"
 	EmptyFile  DamageWay = "emptied"
+	ZeroSector DamageWay = "zeroed sector"
 )
 
 // DamageWays returns the ways from which DamageAny chooses.
@@ -84,6 +85,16 @@ func DamageFile(r *rand.Rand, path string, way DamageWay) (done Damage, err erro
 	done.At = r.Int64N(max(size, 1))
 	if way == CutShort {
 		return done, f.Truncate(done.At)
+	}
+	if way == ZeroSector {
+		const sector = 4096
+		done.At -= done.At % sector
+		info, err := f.Stat()
+		if err != nil {
+			return done, err
+		}
+		_, err = f.WriteAt(make([]byte, min(sector, info.Size()-done.At)), done.At)
+		return done, err
 	}
 	var b [1]byte
 	if _, err := f.ReadAt(b[:], done.At); err != nil {

@@ -51,13 +51,11 @@ func (d *Dir) Verify(ctx context.Context, name string, check *Check) error {
 	} else if !info.IsDir() {
 		return diskerr.Damaged("%s is not a directory", dir)
 	}
+	if IsTainted(dir) {
+		return TaintError(dir)
+	}
 	if err := d.verifySizes(outlast); err != nil {
 		return err
-	}
-	if err := CheckTaint(dir); err != nil && outlast == nil {
-		return err
-	} else if err != nil {
-		outlast(err)
 	}
 	dk, err := guard.ReadDataKey(dir, d.Key)
 	if err == nil {
@@ -79,11 +77,17 @@ func (d *Dir) Verify(ctx context.Context, name string, check *Check) error {
 	if err != nil {
 		return fmt.Errorf("read %s: %w", path, diskerr.Explain(d.Path, err))
 	}
+	if err := d.verifyMerged(dir, dk, outlast != nil); err != nil {
+		return diskerr.Explain(d.Path, err)
+	}
 	all := guard.Tables{Dir: dir, Key: dk, Mended: outlast, Progress: check.Progress}
 	if check.Partial = check.QuickAbove > 0 && all.Size(tables) > check.QuickAbove; check.Partial {
 		all.Old, all.OfOld = check.Safe, guard.Keys{From: []byte{layout.MetaPrefix}}
 	}
 	d.Tabled, err = all.VerifyAll(ctx, tables)
+	if guard.IsBadBlock(err) {
+		return fmt.Errorf("%w; without another copy or a backup, run `kvctl repair -dir DIR`", err)
+	}
 	if err == nil && d.Left.Closed && d.Tabled < progress.ReadSafe(dir).Seq {
 		return diskerr.Damaged("%s does not list the newest tables", path)
 	}

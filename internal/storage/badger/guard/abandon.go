@@ -3,9 +3,13 @@ package guard
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"runtime/debug"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/mapped"
 )
 
 // If a read of a value log gets a memory fault, Badger never releases that log's lock, and its Close
@@ -30,12 +34,28 @@ func (w *Monitor) Panicked() {
 	if !bytes.Contains(stack, []byte(".(*DB).Tables(")) {
 		return
 	}
+	w.KeepTables() // the inputs of a compaction can no longer be told, so the next Open checks them
 	w.stalls.locked.Store(true)
 	select {
 	case <-w.closing: // another database may serve in its place
 	default:
 		w.stuck(errors.New("a table cannot be read; restart the process"))
 	}
+}
+
+// tables is DB.Tables for Badger's goroutines, which a table that cannot be read must not end while
+// they run the monitor's code. It reports such a fault.
+func (w *Monitor) tables(db *badger.DB) (_ []badger.TableInfo, err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("%w: %s cannot be read: %s",
+				storage.ErrDisk, w.dir, mapped.Describe(cause))
+			w.Panicked()
+			w.Fail(err)
+		}
+	}()
+	return db.Tables(), nil
 }
 
 func (w *Monitor) beforeLogsClose() {

@@ -51,6 +51,12 @@ func IsBadIndex(err error) bool {
 	return ok && part.what == badIndex
 }
 
+// IsBadBlock reports whether an error of [Tables.Verify] is about one of the table's blocks.
+func IsBadBlock(err error) bool {
+	part, ok := errors.AsType[*badPart](err)
+	return ok && part.what != badIndex
+}
+
 // cutLast takes a length from the end of data, and then as many bytes.
 func cutLast(data []byte) (rest, last []byte) {
 	end := len(data) - 4

@@ -7,7 +7,8 @@
 //     the table's keys.
 //   - levels.go, runCompactDef: a compaction that cannot write MANIFEST removes its new tables,
 //     though the file may name them.
-//   - levels.go, subcompact: a compaction gives a damaged block a fresh checksum.
+//   - levels.go, subcompact: a compaction gives a damaged block a fresh checksum, or takes it for
+//     the end of its table.
 //
 // It also makes Close wait for space ([Monitor.AwaitSpace]):
 //

@@ -76,7 +76,11 @@ func (w *Monitor) beforeStep() {
 		return
 	}
 	db := w.db.Load()
-	level, bytes := nextStep(db.Levels(), db.Tables())
+	tables, err := w.tables(db)
+	if err != nil {
+		panic(stopFlatten{err})
+	}
+	level, bytes := nextStep(db.Levels(), tables)
 	if level == 0 {
 		f.topSteps++
 	}

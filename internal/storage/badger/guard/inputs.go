@@ -33,13 +33,18 @@ func holdTables(db *badger.DB) *heldTables {
 	return &heldTables{txn, txn.NewIterator(badger.IteratorOptions{})}
 }
 
-// release lets the files go. It accepts nil.
-func (h *heldTables) release() {
-	if h != nil {
+// release lets the files go, unless KeepTables was called. It accepts nil.
+func (w *Monitor) release(h *heldTables) {
+	if h != nil && !w.keeps.Load() {
 		h.it.Close()
 		h.txn.Discard()
 	}
 }
+
+// KeepTables keeps the files of the inputs of all compactions that are running, or that begin
+// later, until Badger opens the database again. Badger empties such a file when its last iterator
+// closes, so these iterators stay open, and their memory stays in use until the process ends.
+func (w *Monitor) KeepTables() { w.keeps.Store(true) }
 
 // HoldForClose keeps the files of the present tables until Close has ended all compactions.
 func (w *Monitor) HoldForClose() {
@@ -56,6 +61,9 @@ func (w *Monitor) hasRead() {
 	w.mu.Unlock()
 	if w.Unheld != nil && (unknown || w.shut.Load() || w.db.Load() == nil) {
 		w.Unheld()
+	}
+	if unknown && w.keeps.Load() { // it makes no table, so nothing holds its inputs yet
+		holdTables(w.db.Load())
 	}
 }
 
@@ -81,6 +89,9 @@ func (w *Monitor) CompactsSince(t time.Time) bool {
 // the write-ahead logs of its moment. After a crash Badger would replay those, and bring back keys
 // whose later deletions it had discarded.
 func (w *Monitor) DiscardLimit() uint64 {
+	if w.keeps.Load() {
+		return 0
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	limit := uint64(math.MaxUint64)

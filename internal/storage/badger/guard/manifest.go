@@ -62,6 +62,16 @@ func ReadManifest(path string) (tables map[uint64]badger.TableManifest, torn boo
 // checkManifest checks all complete entries of a list of tables. It leaves other faults to Badger,
 // which reports them.
 func checkManifest(data []byte) error {
+	return eachManifestEntry(data, func(entry []byte) error {
+		if !eachField(entry, checkChange) {
+			return errors.New("an entry does not decode, or names a level that is out of range")
+		}
+		return nil
+	})
+}
+
+// eachManifestEntry verifies each complete entry of a list of tables, and calls f with it.
+func eachManifestEntry(data []byte, f func(entry []byte) error) error {
 	if len(data) < manifestHeader {
 		return nil
 	}
@@ -76,8 +86,8 @@ func checkManifest(data []byte) error {
 		if crc32.Checksum(entry, castagnoli) != sum {
 			return errors.New("an entry fails verification")
 		}
-		if !eachField(entry, checkChange) {
-			return errors.New("an entry does not decode, or names a level that is out of range")
+		if err := f(entry); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -44,6 +44,7 @@ type Monitor struct {
 	flushed      atomic.Uint64 // the memtables up to this version are tables, or on their way
 	installing   atomic.Bool   // a running compaction has read its input, or a part; set under mu
 	shut         atomic.Bool   // HoldForClose was called
+	keeps        atomic.Bool   // KeepTables was called
 	heldForClose *heldTables   // only the goroutine that closes the database uses it
 
 	checked   atomic.Int64 // number of compactions
@@ -158,7 +159,7 @@ func (w *Monitor) observe(format string, args []any) {
 				storage.ErrDisk, w.dir, err))
 		}
 	case msgClosesLogs:
-		w.heldForClose.release()
+		w.release(w.heldForClose)
 		w.beforeLogsClose()
 	case msgFlattens:
 		w.beforeStep()
@@ -178,7 +179,7 @@ func (w *Monitor) builds(compactor int, keys uint64, took time.Duration) {
 	var list []badger.TableInfo
 	db := w.db.Load()
 	if db != nil {
-		list = db.Tables()
+		list, _ = w.tables(db) // it has reported its fault
 	}
 	w.mu.Lock()
 	for _, c := range w.running {
@@ -225,7 +226,7 @@ func (w *Monitor) end(compactor int, list []badger.TableInfo) *compaction {
 	}
 	w.mu.Unlock()
 	if c != nil {
-		c.held.release()
+		w.release(c.held)
 	}
 	return c
 }
@@ -237,7 +238,7 @@ func (w *Monitor) done(compactor int) {
 		w.end(compactor, nil)
 		return
 	}
-	list := db.Tables()
+	list, _ := w.tables(db) // it has reported its fault
 	w.tellOfChange()
 	c := w.end(compactor, list)
 	w.checked.Add(1)

@@ -1,19 +1,16 @@
 package stagefile
 
 import (
-	"encoding/binary"
 	"errors"
-	"hash/crc32"
 	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/dgraph-io/badger/v4"
-	"github.com/dgraph-io/badger/v4/pb"
 	"github.com/dgraph-io/badger/v4/table"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/vlog"
 )
 
@@ -131,29 +128,20 @@ func (b *Builder) writeLastLog() error {
 	return log.Finish()
 }
 
-// manifestMagic is how Badger v4 begins its list of tables. Each entry of the list is a set of
-// changes behind its length and its checksum.
-const manifestMagic = "Bdgr\x00\x00\x00\x08"
-
 // writeManifest lists all tables on the last level, where no compaction is due for them.
 func (b *Builder) writeManifest() error {
-	var set pb.ManifestChangeSet
+	tables := map[uint64]badger.TableManifest{}
 	for _, f := range b.tables.files {
-		set.Changes = append(set.Changes, &pb.ManifestChange{
-			Id:    f.id,
-			Op:    pb.ManifestChange_CREATE,
-			Level: uint32(b.o.Database.MaxLevels - 1),
-			KeyId: b.o.DataKey.GetKeyId(),
-		})
+		tables[f.id] = badger.TableManifest{
+			Level: uint8(b.o.Database.MaxLevels - 1),
+			KeyID: b.o.DataKey.GetKeyId(),
+		}
 	}
-	entry, err := proto.Marshal(&set)
+	data, err := guard.EncodeManifest(tables)
 	if err != nil {
 		return err
 	}
-	data := binary.BigEndian.AppendUint32([]byte(manifestMagic), uint32(len(entry)))
-	data = binary.BigEndian.AppendUint32(data, crc32.Checksum(entry, castagnoli))
-	path := filepath.Join(b.o.Database.Dir, badger.ManifestFilename)
-	return b.writeFile(path, append(data, entry...))
+	return b.writeFile(filepath.Join(b.o.Database.Dir, guard.ManifestFile), data)
 }
 
 // writeFile creates a file with that content, and flushes the content.

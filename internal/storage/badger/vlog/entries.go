@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"hash/crc32"
+	"iter"
 
 	"github.com/dgraph-io/badger/v4/pb"
 	"github.com/dgraph-io/badger/v4/y"
@@ -88,7 +89,25 @@ func Walk(log []byte, f func(Entry) error) (whole, complete bool, err error) {
 
 // EntryAt returns the entry at an offset, and whether there is one that matches its checksum.
 func EntryAt(log []byte, at int) (e Entry, ok bool) {
-	if at+2 >= len(log) || log[at] != 0 { // the engine uses none of Badger's own flags
+	if at < len(log) && log[at] != 0 { // the engine uses none of Badger's own flags
+		return e, false
+	}
+	return entryWithFlagsAt(log, at)
+}
+
+// WriteAheadEntries yields the entries of the write-ahead log of a memtable, up to its end or the
+// first damage. They differ from those of a value log only by the flags of their transactions.
+func WriteAheadEntries(log []byte) iter.Seq[Entry] {
+	return func(yield func(Entry) bool) {
+		e, ok := entryWithFlagsAt(log, HeaderSize)
+		for ok && yield(e) {
+			e, ok = entryWithFlagsAt(log, e.Offset+e.Size)
+		}
+	}
+}
+
+func entryWithFlagsAt(log []byte, at int) (e Entry, ok bool) {
+	if at+2 >= len(log) {
 		return e, false
 	}
 	var fields [3]uint64
