@@ -26,6 +26,13 @@ type Job[T any] struct {
 	// Period is when the period began for which a job of Repeat runs, in the zone of its schedule.
 	// It is zero for other jobs.
 	Period time.Time
+	// Since is the Period of the schedule's last successful run. So a handler that works on the time
+	// from Since to Period also covers the periods that were skipped or have died, and none twice.
+	//
+	// It is read at each attempt, and equals Period if a later run has succeeded. Before any success
+	// it is when the schedule was stored, or the period before if v0.9 has last stored the schedule.
+	// It is zero for other jobs.
+	Since time.Time
 
 	queue   *queue
 	stored  rawqueue.Job // its queue key is the token of the attempt

@@ -22,10 +22,11 @@ import (
 //
 // L and $ are refused, and 31 skips the short months. So for the end of a month, run on the 1st.
 //
-// If only Zone changes, the local times that have passed in the new zone run at once, and none runs
-// twice. That also holds if you stop the schedule, and begin it again within a day. A job that runs
-// in every hour just continues. No period runs twice after an update of the zone's data either. But
-// a new hour in Cron makes new periods, so the job may run twice on that day, or not at all.
+// If a job runs at most once a day before and after a change, each date has one run: a date that has
+// had its run gets no second one, and a run whose new time has passed today starts at once. If only
+// Zone changes, the same holds for each local time, except that a job of every hour just continues.
+// Both also hold if you stop the schedule, and begin it again within a day. No period runs twice
+// after an update of the zone's data either.
 type Schedule struct {
 	// A period begins at each multiple of Every since 1970, plus Offset. That goes by UTC, so
 	// Schedule{Every: 24 * time.Hour, Offset: 3 * time.Hour} is 03:00 UTC each night.
@@ -50,9 +51,9 @@ type Schedule struct {
 //
 // A run is a job like any other. It is tried again if its host dies, and after an error, at the
 // latest when the next period begins. The next run is put when it is done or dead. So runs never
-// overlap, and periods that pass meanwhile are left out. No period runs twice, even if the time
-// steps back. The name is any text of 1 to about 1,000 bytes. A schedule of [Periodic] with that name
-// then stays for good.
+// overlap. Periods that pass meanwhile are skipped, logged and recorded, and [Job.Since] lets the
+// next run cover them. No period runs twice, even if the time steps back. The name is any text of 1
+// to about 1,000 bytes. A schedule of [Periodic] with that name then stays for good.
 func (q *Queue[T]) Repeat(ctx context.Context, n *kv.Node, name string, s Schedule, v T) error {
 	if name == "" {
 		return errEmptyName
