@@ -225,7 +225,7 @@ func TestAttachedFiles(t *testing.T) {
 	must(t, err)
 	must(t, db.Exec("PRAGMA journal_mode = wal; CREATE TABLE t(n INT); INSERT INTO t VALUES(2), (77)"))
 	must(t, db.Close())
-	must(t, os.WriteFile(list, []byte("Name;Price;Total\nred;9,50;1.234\nblue;10;\n"), 0o600))
+	must(t, os.WriteFile(list, []byte("Name;Price;Total;VIP\nred;9,50;1.234;true\nblue;10;;\n"), 0o600))
 	o := Options{Main: pairs().read, Files: []File{{"old", database}, {"list", list}}}
 	expect(t, o, map[string]string{
 		"SELECT count(*) FROM a JOIN old.t USING (n)":                          "3",
@@ -233,10 +233,13 @@ func TestAttachedFiles(t *testing.T) {
 		"SELECT sum(total) FROM list":                                          "!decimals or thousands",
 		`SELECT "total:text" FROM list`:                                        "1.234; ",
 		"SELECT column_name, type FROM kv_columns WHERE schema_name != 'main'": "n|int; Name|text; " +
-			"Price|decimal; Total:text|text",
-		"DELETE FROM old.t": "!can only be read",
-		"DELETE FROM list":  "!can only be read",
+			"Price|decimal; Total:text|text; VIP|boolean",
+		"DELETE FROM old.t":               "!can only be read",
+		"SELECT name FROM list WHERE vip": "red",
+		"DELETE FROM list":                "!can only be read",
 	})
+	o.Files = o.Files[1:]
+	expect(t, o, map[string]string{"SELECT name FROM list WHERE vip = 'true'": "!without quotes"})
 	for file, want := range map[File]string{{"a", list}: "!table a already",
 		{"x", dir}: "!no regular file", {"x", list + "s"}: "!no such file"} {
 		o.Files = []File{file}

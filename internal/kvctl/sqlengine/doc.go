@@ -24,5 +24,6 @@
 //	cursor.go     reading the copy
 //	changes.go    listing the writes
 //	values.go     how values look in SQL; collations.go how they compare
+//	bools.go      constants that a bool never equals
 //	attach.go     SQLite and CSV files
 package sqlengine

@@ -139,6 +139,9 @@ func (s *Statement) compile() (err error) {
 	case s.compiled.BindCount() > 0:
 		return errors.New("the statement has a parameter; write its value in its place")
 	}
+	if err := s.checkQuotedBools(); err != nil {
+		return err
+	}
 	if err := s.completeTarget(); err != nil {
 		return err
 	}
@@ -227,14 +230,4 @@ func (t *virtualTable) BestIndex(info *sqlite3.IndexInfo) error {
 var operators = map[sqlite3.IndexConstraintOp]string{
 	sqlite3.INDEX_CONSTRAINT_EQ: "=",
 	sqlite3.INDEX_CONSTRAINT_IS: "IS",
-}
-
-// checkBool refuses to compare a bool with a constant that it can never equal, such as 'true'.
-func (t *virtualTable) checkBool(column int, constant sqlite3.Value) {
-	switch valueOf(constant) {
-	case nil, int64(0), int64(1), "0", "1", 0.0, 1.0:
-	default:
-		_ = t.statement.fail(fmt.Errorf("%s is true or false, without quotes, and never %s",
-			t.Columns[column].SQLName, sqlite3.Quote(valueOf(constant))))
-	}
 }

@@ -80,12 +80,15 @@ func TestValuesKeepTheirMeaning(t *testing.T) {
 		"SELECT name FROM items WHERE price = '100.1'": "b",
 		"SELECT decimal_sum(price) FROM items":         "109.60",
 
-		"SELECT paid FROM items":                       "true; false; false",
-		"SELECT name FROM items WHERE paid = true":     "a",
-		"SELECT name FROM items WHERE paid = 'true'":   "!without quotes",
-		"SELECT name FROM items WHERE paid != 'false'": "!without quotes",
-		"SELECT name FROM items WHERE paid = 2":        "!true or false",
-		"SELECT name FROM items WHERE paid = x'01'":    "!true or false",
+		"SELECT paid FROM items":                                     "true; false; false",
+		"SELECT name FROM items WHERE paid = true":                   "a",
+		"SELECT name FROM items WHERE paid = 'true'":                 "!without quotes",
+		"SELECT name FROM items WHERE paid != 'false'":               "!without quotes",
+		"SELECT iif(paid = 'TRUE', 1, 2) FROM items":                 "!without quotes",
+		"SELECT n FROM items WHERE paid IN ('t', 'f')":               "!without quotes",
+		"SELECT paid, 'true' FROM items WHERE name = 'true' OR paid": "true|true",
+		"SELECT name FROM items WHERE paid = 2":                      "!true or false",
+		"SELECT name FROM items WHERE paid = x'01'":                  "!true or false",
 
 		"SELECT at FROM items ORDER BY at": "0001-01-01 00:00:00; 2027-01-31 23:00:00.5; " +
 			"2027-01-31 23:30:00",
