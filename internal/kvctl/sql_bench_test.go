@@ -33,14 +33,15 @@ type benchOrder struct {
 const benchOrders = 300_000
 
 func newBenchOrder(i int64) benchOrder {
-	return benchOrder{Tenant: fmt.Sprint("t", i%100), ID: i, Email: fmt.Sprintf("user%d@example.com", i),
+	return benchOrder{Tenant: fmt.Sprint("t", i%100), ID: i,
+		Email:  fmt.Sprintf("user%d@example.com", i),
 		Status: []string{"new", "paid", "sent"}[i%3], Cents: i * 7919 % 100_000, Paid: i%3 > 0,
 		Created: time.Unix(1_800_000_000+i, 0).UTC(), Note: fmt.Sprintf("%0100d", i*7919%benchOrders)}
 }
 
-// BenchmarkSQL reports the CPU seconds of kvctl, which is a process of its own, and of the host, and
-// the peak resident memory of kvctl. Their sum is to stay within 0.2 s for one ID, 0.4 s for one
-// tenant and 12 s for all records, and the memory within 160 MiB.
+// BenchmarkSQL reports the CPU seconds of kvctl, which is a process of its own, and of the host,
+// and the peak resident memory of kvctl. The sum of the seconds is to stay within 0.2 for one ID,
+// 0.4 for one tenant and 12 for group-all, and the memory within 160 MiB.
 func BenchmarkSQL(b *testing.B) {
 	program := filepath.Join(b.TempDir(), "kvctl")
 	out, err := exec.Command("go", "build", "-o", program, "../../cmd/kvctl").CombinedOutput()
@@ -88,7 +89,8 @@ func serveBenchOrders(b *testing.B) {
 	n, err := kv.Open(b.Context(), kv.Options{Dir: b.TempDir(), Sync: kv.SyncNever})
 	testkit.Must(b, err)
 	b.Cleanup(func() { _ = n.Close() })
-	orders := kvtable.New("orders", func(o benchOrder) kvtable.Key { return kvtable.K(o.Tenant, o.ID) },
+	orders := kvtable.New("orders",
+		func(o benchOrder) kvtable.Key { return kvtable.K(o.Tenant, o.ID) },
 		kvtable.Options[benchOrder]{Partitioned: true})
 	orders.Index("status", func(o benchOrder) kvtable.Key { return kvtable.K(o.Tenant, o.Status) })
 	testkit.Must(b, orders.Prepare(b.Context(), n))
@@ -114,8 +116,8 @@ func ownCPU(b *testing.B) time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-// watchedOutput counts the lines of a process, and reads its peak memory now and then. The peak that
-// getrusage reports includes the parent's.
+// watchedOutput counts the lines of a process, and reads its peak memory now and then. The peak
+// that getrusage reports includes the parent's.
 type watchedOutput struct {
 	cmd           *exec.Cmd
 	lines, writes int

@@ -36,7 +36,7 @@ func (d *desk) wallets(
 	n *kv.Node, name string, o kvtable.Options[wallet], records ...wallet,
 ) *kvtable.Table[wallet] {
 	table := kvtable.New(name, func(w wallet) kvtable.Key { return kvtable.K(w.Tenant, w.Owner) }, o)
-	table.Index("cents", func(w wallet) kvtable.Key { return kvtable.K(w.Tenant, w.Cents) })
+	table.Index("frozen", func(w wallet) kvtable.Key { return kvtable.K(w.Tenant, w.Frozen) })
 	d.must(table.Prepare(d.Context(), n))
 	for _, w := range records {
 		d.must(n.Transact(d.Context(), func(tx *kv.Tx) error { return table.Put(tx, w) }))
@@ -217,8 +217,9 @@ func TestLongSelectShowsProgressAndReadsOneSnapshot(t *testing.T) {
 				<-time.After(time.Second)
 			}
 		})
-		said := d.selects("-addr http://slow", "SELECT (SELECT sum(cents) FROM a) + sum(cents) AS total, "+
-			"sum(cents) > 0 AS moved FROM b", 0, "total  moved\n0      1\n")
+		const sums = "SELECT (SELECT sum(cents) FROM a) + sum(cents) AS total, " +
+			"sum(cents) > 0 AS moved FROM b"
+		said := d.selects("-addr http://slow", sums, 0, "total  moved\n0      1\n")
 		stop()
 		moving.Wait()
 		if !strings.Contains(said, "Records of a so far") || !strings.Contains(said, "_id1") {

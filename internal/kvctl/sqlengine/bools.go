@@ -44,7 +44,9 @@ func (s *Statement) checkQuotedBools() error {
 			rest = rest[1:]
 		}
 		isName := !strings.HasPrefix(string(t), "'")
-		if slices.ContainsFunc(quoted, rest[0].is) && isName && s.isOnlyBool(t.name()) {
+		// The value of an assignment is checked with all others that a statement writes.
+		isSet := s.target != nil && i > 0 && (s.tokens[i-1].is("set") || s.tokens[i-1] == ",")
+		if slices.ContainsFunc(quoted, rest[0].is) && isName && !isSet && s.isOnlyBool(t.name()) {
 			return boolError(t.name(), string(rest[0]))
 		}
 	}

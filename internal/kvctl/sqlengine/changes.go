@@ -57,7 +57,9 @@ var actions = map[sqlite3.AuthorizerActionCode]Action{
 }
 
 // noteWrite takes what the authorizer hears of a write. Only an UPDATE has a column.
-func (s *Statement) noteWrite(code sqlite3.AuthorizerActionCode, schema, table, column string) error {
+func (s *Statement) noteWrite(
+	code sqlite3.AuthorizerActionCode, schema, table, column string,
+) error {
 	t := s.table(schema, table)
 	if t == nil || schema != mainSchema {
 		return fmt.Errorf("%s.%s can only be read", schema, table)

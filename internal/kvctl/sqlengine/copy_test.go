@@ -174,13 +174,16 @@ func TestChangesAreListedAndNotApplied(t *testing.T) {
 	const one = " WHERE a._id1 = 'red' AND a._id2 = 3"
 	const key = "kvtable/a/r/{red#}!a3#"
 	for text, want := range map[string]string{
-		"UPDATE a SET n = n + 1, name = 7" + one:              "UPDATE  [N Name]: " + key + ` [3 "red"] [4 "7"]`,
-		"UPDATE OR IGNORE a SET n = '5'" + one:                "UPDATE IGNORE [N]: " + key + " [3] [5]",
-		"UPDATE a SET n = b.n * 0 FROM b" + one:               "UPDATE  [N]: " + key + " [3] [0]",
-		"UPDATE a SET n = (SELECT sum(n) FROM a)" + one:       "UPDATE  [N]: " + key + " [3] [135]",
-		"DELETE FROM a" + one:                                 "DELETE  []: " + key + " [] []",
-		"DELETE FROM a WHERE false":                           "DELETE  []:",
-		"REPLACE INTO a VALUES('x', 1.0), ('y', NULL)":        `INSERT REPLACE [Name N]:  [] ["x" 1]  [] ["y" <nil>]`,
+		"UPDATE a SET n = n + 1, name = 7" + one: "UPDATE  [N Name]: " + key + ` [3 "red"] [4 "7"]`,
+
+		"UPDATE OR IGNORE a SET n = '5'" + one:          "UPDATE IGNORE [N]: " + key + " [3] [5]",
+		"UPDATE a SET n = b.n * 0 FROM b" + one:         "UPDATE  [N]: " + key + " [3] [0]",
+		"UPDATE a SET n = (SELECT sum(n) FROM a)" + one: "UPDATE  [N]: " + key + " [3] [135]",
+		"DELETE FROM a" + one:                           "DELETE  []: " + key + " [] []",
+		"DELETE FROM a WHERE false":                     "DELETE  []:",
+
+		"REPLACE INTO a VALUES('x', 1.0), ('y', NULL)": "INSERT REPLACE [Name N]:" +
+			`  [] ["x" 1]  [] ["y" <nil>]`,
 		`INSERT INTO main.a AS x ("n") SELECT n FROM a` + one: "INSERT  [N]:  [] [3]",
 		"INSERT INTO a DEFAULT VALUES":                        "INSERT  []:  [] []",
 	} {

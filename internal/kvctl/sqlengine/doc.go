@@ -1,5 +1,6 @@
 // Package sqlengine runs one SQL statement on the tables of a store, with SQLite. It knows no
-// command, and never writes to the store. Only kvctl may import it, so that no service links SQLite.
+// command, and never writes to the store. Only kvctl may import it, so that no service links
+// SQLite.
 //
 // A [Statement] takes three steps:
 //

@@ -30,7 +30,9 @@ type store struct {
 }
 
 func (st *store) read(_ context.Context, q admin.Query, f func(admin.Page) error) error {
-	slices.SortStableFunc(st.entries, func(a, b admin.Entry) int { return bytes.Compare(a.Key, b.Key) })
+	slices.SortStableFunc(st.entries, func(a, b admin.Entry) int {
+		return bytes.Compare(a.Key, b.Key)
+	})
 	var page admin.Page
 	for _, e := range st.entries {
 		if q.Covers(e.Key) {

@@ -75,7 +75,8 @@ func checkText(text string, tokens []token) error {
 	return nil
 }
 
-// checkInteger refuses an integer that SQLite would round, or in hexadecimal take for a negative one.
+// checkInteger refuses an integer that SQLite would round, or in hexadecimal take for a negative
+// one.
 func checkInteger(t token, isNegative bool) error {
 	digits, isHex := strings.CutPrefix(fold(strings.ReplaceAll(string(t), "_", "")), "0x")
 	base := 10

@@ -67,12 +67,14 @@ func TestValuesKeepTheirMeaning(t *testing.T) {
 
 		"SELECT u FROM items ORDER BY u":                                             "7; 9223372036854775808; 18446744073709551615",
 		"SELECT name FROM items WHERE u IN (uint('9223372036854775808'), uint('7'))": "b; c",
-		"SELECT name FROM items WHERE u IN (7, 9223372036854775808)":                 "!uint('9223372036854775808')",
-		"SELECT 0xffffffffffffffff":                                                  "!uint('18446744073709551615')",
-		"SELECT 99_999999999999999999999":                                            "!would round",
-		"SELECT uint('-1')":                                                          "!no integer",
-		"SELECT '99999999999999999999', 1e20 -- 99999999999999999999": "99999999999999999999|" +
-			"100000000000000000000",
+
+		"SELECT 1 FROM items WHERE u IN (7, 9223372036854775808)": "!uint('9223372036854775808')",
+		"SELECT 0xffffffffffffffff":                               "!uint('18446744073709551615')",
+		"SELECT 99_999999999999999999999":                         "!would round",
+		"SELECT uint('-1')":                                       "!no integer",
+
+		"SELECT '99999999999999999999' -- 99999999999999999999": "99999999999999999999",
+		"SELECT 1e20": "100000000000000000000",
 
 		"SELECT price FROM items ORDER BY price":       "0; 9.50; 100.10",
 		"SELECT name FROM items WHERE price > 10":      "b",
