@@ -72,6 +72,12 @@
 // peers never bootstrap a second cluster, because that takes all peers. Restart the client hosts
 // after a recovery or a restore.
 //
+// # kvctl and maintenance commands
+//
+// A host with a Dir opens Unix sockets in Dir/run, which admit only its own user and root. So
+// `kvctl -dir DIR` reaches it without a port or a token, and [Attach] gives a second process the
+// store, whether the service runs or not. Options.NoSocket turns the sockets off.
+//
 // # An HTTP server of your own
 //
 // [Serve] speaks plain HTTP. For TLS, or for a login before the status pages of a host that is not

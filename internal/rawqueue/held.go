@@ -33,9 +33,10 @@ func inForce(r kv.Reader, d periodic.Declaration) periodic.Declaration {
 	return d
 }
 
-// isLoneHost reports whether a node is that of a host which no other process can reach.
+// isLoneHost reports whether a node is that of a host without peers, or is attached to one. No
+// process of v0.9 can reach such a host.
 func isLoneHost(n *kv.Node) bool {
-	return n.View().Nodes[hook.NodeOf(n).ID()].Addr == survey.LoneAddr
+	return hook.HostOf(n).MayRun != nil || n.View().Nodes[hook.NodeOf(n).ID()].Addr == survey.LoneAddr
 }
 
 // IsHeld is Declaration.IsHeld at the time of a reader's node. A Reader of the user's has no time,

@@ -36,9 +36,9 @@ func Start(ctx context.Context) (*kvhost.Host, error) {
 func Reset() error { return os.RemoveAll(dir) }
 
 // Script runs a one-off transaction with the service's own tables, so that their indexes hold.
-// It fails while the service runs, because a directory serves one process.
+// It works whether the service runs or not, once that has started for the first time.
 func Script(ctx context.Context, f func(*kv.Tx) error) error {
-	h, err := Start(ctx)
+	h, err := kvhost.Attach(ctx, kvhost.Options{Dir: dir}, users)
 	if err != nil {
 		return err
 	}

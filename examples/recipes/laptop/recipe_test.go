@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvtable"
 )
 
 func Example() {
@@ -14,14 +15,18 @@ func Example() {
 	// after the reset: [{ann Ann} {bob Bob}]
 }
 
-func TestAScriptIsRefusedBesideTheService(t *testing.T) {
+func TestAScriptRunsBesideTheService(t *testing.T) {
 	t.Chdir(t.TempDir())
 	h, err := Start(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer h.Close()
-	if err := Script(t.Context(), func(*kv.Tx) error { return nil }); err == nil {
-		t.Error("the script has run")
+	err = Script(t.Context(), func(tx *kv.Tx) error { return users.Put(tx, User{"cy", "Cy"}) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := users.Get(h.Node().Reader(t.Context()), kvtable.K("cy")); err != nil {
+		t.Errorf("the service does not see the script's write: %v", err)
 	}
 }

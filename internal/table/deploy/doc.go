@@ -16,6 +16,7 @@
 //	expiry_check.go          how a check lengthens expiries
 //	migration_fence.go       whether it names the migrations that it must, and may require others
 //	migration_upgrade.go     what becomes of the migrations of v0.9
+//	guest.go                 what a command may not do in the directory of a stopped host
 //	trials.go                what a start that fails must take back
 //
 // After the start, these run in the background of the node:

@@ -171,7 +171,17 @@ func (s *startup) startExpiry(ctx, superseded context.Context) {
 		editing, cancel := steps.WithShareOfDeadline(ctx, beginWait)
 		defer cancel()
 		_ = editNotes(editing, s.n, s.Table, func(_ *kv.Tx, all *notes) { s.doubtAfterRestart(all) })
-		s.startExpiryPass(superseded)
+		if !isGuest(s.n) {
+			s.startExpiryPass(superseded)
+		}
+	}
+}
+
+// noteAttachedRanks belongs to each look. It notes a higher rank in an attached process even if that
+// has ended, because such a command often begins and ends between two looks.
+func (s *startup) noteAttachedRanks(all *notes) {
+	if all.schema.Ranks.Outranks(all.roster.Attached(), s.Rank()) {
+		s.expiry.outranked.Store(new(all.now))
 	}
 }
 

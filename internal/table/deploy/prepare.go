@@ -110,6 +110,9 @@ func CompleteAtLength(
 // register checks the declaration, and makes all writers keep its indexes.
 func (s *startup) register(ctx context.Context) error {
 	t, n := s.Table, s.n
+	if err := s.checkGuest(ctx); err != nil {
+		return err
+	}
 	if err := steps.MendSchema(ctx, n, t, false); err != nil {
 		return err
 	}
@@ -123,6 +126,9 @@ func (s *startup) register(ctx context.Context) error {
 		return err
 	}
 	if err := s.examineAfterKvctl(ctx); err != nil {
+		return err
+	}
+	if err := s.checkGuestKeys(); err != nil {
 		return err
 	}
 	if err := s.edit(ctx, s.noteTrials); err != nil {

@@ -93,6 +93,7 @@ func editNotesIn(tx *kv.Tx, n *kv.Node, t *table.Table, edit func(*notes)) error
 	rosterBefore := all.roster.Encode()
 	checksBefore := all.checks.Encode()
 	all.now = tx.Now().UTC()
+	format.DropEndedNodes(n, &all.roster)
 	all.updateRoster(n.Status().ID, own)
 	edit(all)
 	// On a full store, others must still see that this program runs.

@@ -229,7 +229,9 @@ func (s *startup) Accepted(ctx context.Context) {
 			all.registerBuild(s.entry.Build()).Doubted = all.now
 		})
 	}
-	s.startMigrations(ctx, superseded)
+	if !isGuest(s.n) {
+		s.startMigrations(ctx, superseded)
+	}
 	s.startExpiry(ctx, superseded)
 }
 
