@@ -30,7 +30,7 @@ func startAsOther(t *testing.T, n *kv.Node, releases ...*table.Table) {
 	for _, release := range releases {
 		must(t, deploy.Prepare(t.Context(), n, release))
 	}
-	accepted, _, err := deploy.ReadAccepted(n.Reader(t.Context()), releases[0])
+	accepted, _, err := table.ReadAccepted(n.Reader(t.Context()), releases[0])
 	must(t, err)
 	for i, known := range accepted.Types {
 		for _, isOwn := range known.Programs {

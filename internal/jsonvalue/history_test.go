@@ -107,6 +107,11 @@ func TestOnlyAConversionReplacesAField(t *testing.T) {
 		"ax a1^ ay1^":   false,
 		"axy ax ay1^":   false,
 		"ax a1^ ay2^":   false,
+
+		"ax a ay1^":       false,
+		"ax tool:a ay1^":  true,
+		"a other:ax ay1^": false,
+		"ax moved:ay1^":   true,
 	} {
 		var h History
 		for _, text := range strings.Fields(starts) {

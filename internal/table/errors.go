@@ -38,7 +38,7 @@ type Duplicate struct {
 type TakenError struct {
 	Table, Index string
 	Duplicates   []Duplicate
-	ForOperator  bool // the text names the records
+	ForOperator  bool // the text names the records, and the remedy
 }
 
 func (e *TakenError) Error() string {
@@ -49,6 +49,10 @@ func (e *TakenError) Error() string {
 		if e.ForOperator {
 			b.WriteString(" of the records " + QuoteAll(d.IDs))
 		}
+	}
+	if e.ForOperator {
+		b.WriteString("; change such records so that their keys differ, or delete those that " +
+			"nobody needs")
 	}
 	return b.String()
 }

@@ -151,8 +151,10 @@ func (t *Table) CheckChildless(tx *kv.Tx, s format.Schema, id Key) error {
 				continue
 			}
 			return fmt.Errorf("%w: record %.200s of %s cannot get an expiry, because a record of "+
-				"%s refers to it by %q; remove Options.Expires, or end the reference with "+
-				"DropReference", ErrSchema, id.Quoted(), t.Title(), l.Child.Title(), l.Name)
+				"%s refers to it by %q; roll back, or remove Options.Expires and raise "+
+				"Options.ExpiresVersion again, which is safe; only if such records may outlive it, "+
+				"end the reference with DropReference",
+				ErrSchema, id.Quoted(), t.Title(), l.Child.Title(), l.Name)
 		}
 	}
 	return nil

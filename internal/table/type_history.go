@@ -48,7 +48,26 @@ func ReadTypes(r kv.Reader, l format.Layout) (format.Types, error) {
 	return types, nil
 }
 
-// RememberTypes gives the process the history as it will be once its start is accepted.
+// ReadAccepted returns the declarations that have passed, with the types that v0.7 has accepted.
+func ReadAccepted(r kv.Reader, t *Table) (a format.Accepted, _ format.Types, _ error) {
+	types, err := ReadTypes(r, t.Keys)
+	if err != nil {
+		return a, types, err
+	}
+	it, err := LookUp(r, t.Keys.Accepted())
+	if err != nil {
+		return a, types, err
+	}
+	a, err = format.DecodeAccepted(it.Value)
+	if err != nil {
+		return a, types, fmt.Errorf("%w: %w; delete the key %q", ErrSchema, err, t.Keys.Accepted())
+	}
+	a.Adopt(types)
+	return a, types, nil
+}
+
+// RememberTypes gives the process the history as it will be once its start is accepted. It takes
+// that of format.Accepted, which says which programs have had each type.
 func (t *Table) RememberTypes(types format.Types) {
 	own := t.CoarseType()
 	if !types.Has(own) {
@@ -72,7 +91,10 @@ func (t *Table) CheckWithoutUpgrade(types format.Types, rec *format.Record) erro
 		return nil
 	}
 	m := t.jsonTypes.Misfit(t.ValueType, rec.Data)
-	if mayBeRenamed(types, rec.Version, m.Unknown, m.Missing) {
+	// Any unknown field may be the source. The history cannot tell a field that was dropped from
+	// one that only a tool or a withdrawn release has lacked, and a write would lose it for good.
+	mayFill := func(path string) bool { return types.MayFill(path, rec.Version) }
+	if len(m.Unknown) > 0 && slices.ContainsFunc(m.Missing, mayFill) {
 		return fmt.Errorf("%w: record %q of table %q has version %d: %w; keep Options.Upgrade "+
 			"until a migration has rewritten it", ErrSchema, rec.ID, t.Name, rec.Version,
 			misfitError(m))
@@ -128,12 +150,12 @@ func (t *Table) historyOf(fields []string) (types format.Types) {
 	defer cancel()
 	for n := range t.Sweeping.Range {
 		r := n.(*kv.Node).Reader(ctx, kv.Linearizable())
-		read, err := ReadTypes(r, t.Keys)
+		read, _, err := ReadAccepted(r, t)
 		if err != nil {
 			continue // another node may answer
 		}
-		t.lastTypes.Store(&read)
-		return read
+		t.lastTypes.Store(&read.History)
+		return read.History
 	}
 	return types
 }

@@ -187,7 +187,8 @@ func (t *Table) HasUniqueIndexes(s format.Schema) error {
 // LacksUniqueError returns the ErrSchema of a program that does not declare a stored unique index.
 func LacksUniqueError(table, index string) error {
 	return fmt.Errorf("%w: it lacks the unique index %q of table %q, and so can write no record; "+
-		"declare the index, or call DropIndex first", ErrSchema, index, table)
+		"declare the index, which is safe; or, only if duplicates may be stored, call DropIndex "+
+		"first", ErrSchema, index, table)
 }
 
 // change works out what a record lists for each index after it is written.

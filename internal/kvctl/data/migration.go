@@ -25,7 +25,8 @@ func MigrationCommands() []console.Command {
 		migrationCommand(admin.RepeatMigration, "let a migration get changed records again",
 			`A program that does not name the migration, as in a rollback, has changed
 records that it had migrated. This gives them to its function again. That is
-right if the function does no harm twice, such as one that copies a field.`),
+right if the function does no harm twice, such as one that copies a field. But
+if a later migration has cleared that field, a repeat erases the copies.`),
 		migrationCommand(admin.AcceptMigration, "leave changed records as they are",
 			`A program that does not name the migration, as in a rollback, has changed
 records that it had migrated. This keeps them from its function. That is right

@@ -258,6 +258,7 @@ func (m *migrator) store(tx *kv.Tx, b *migrationBatch, isLast bool) error {
 		tracking := all.Track(m.Name)
 		tracking.Marked = tracking.Marked || b.phase == marking
 		all.SetProgress(*p)
+		all.NoteOvertaken(m.declared())
 		switch {
 		case !isLast:
 		case b.phase == passing:

@@ -21,12 +21,25 @@ import (
 // has left records for a decision. The next one sees whether they have changed or gone.
 const undecidedPace = 20
 
-// mayRepeat reports whether changed records get the function again without a question. A later
-// migration of the program that has begun may have cleared what the function reads.
-func (m *migrator) mayRepeat(all format.Migrations) bool {
+// declared returns the names of the program's migrations of the table, in their order.
+func (m *migrator) declared() (names []string) {
+	for _, migration := range m.start.toRun {
+		names = append(names, migration.Name)
+	}
+	return names
+}
+
+// isOvertaken reports whether a later migration or release may have cleared what the function
+// reads. A later migration that v0.9 has begun has not left Tracking.Overtaken.
+func (m *migrator) isOvertaken(all format.Migrations) bool {
 	later := m.start.toRun[slices.Index(m.start.toRun, m.Migration)+1:]
 	hasBegun := func(next *table.Migration) bool { return all.HasBegun(next.Name) }
-	return m.Repeatable && !all.Tracked.Of(m.Name).Asks && !slices.ContainsFunc(later, hasBegun)
+	return all.Tracked.Of(m.Name).Overtaken || slices.ContainsFunc(later, hasBegun)
+}
+
+// mayRepeat reports whether changed records get the function again without a question.
+func (m *migrator) mayRepeat(all format.Migrations) bool {
+	return m.Repeatable && !all.Tracked.Of(m.Name).Asks && !m.isOvertaken(all)
 }
 
 // awaitsDecision reports whether the catch-up rests after a round that has left records. A process

@@ -148,7 +148,8 @@ func (s *startup) require(tx *kv.Tx, all *format.Migrations, name string, accept
 		return strangers
 	case setsFence:
 		all.EndCatchUp(name)
-		*all.Track(name) = format.Tracking{Name: name, Fenced: accepts || tracking.Fenced}
+		*all.Track(name) = format.Tracking{Name: name, Fenced: accepts || tracking.Fenced,
+			Overtaken: tracking.Overtaken}
 	case accepts:
 		all.Forget(name)
 	}
@@ -189,8 +190,9 @@ func (s *startup) checkDone(tx *kv.Tx, all *format.Migrations, name string) erro
 		"says that it is done"
 	if all.StageOf(name) == format.StageAbandoned {
 		return fmt.Errorf("%w, which was forgotten before it was done; declare its function under "+
-			"a new name, and then require that name; or, only if this program works with records "+
-			"that are not migrated, remove the name from Options.Requires", refusal)
+			"a new name, let it skip the records that are migrated already, and then require that "+
+			"name; or, only if this program works with records that are not migrated, remove the "+
+			"name from Options.Requires", refusal)
 	}
 	if !all.HasPassed(name) {
 		return fmt.Errorf("%w, which is not done; %s", refusal, deploy)
@@ -217,7 +219,8 @@ func (s *startup) warnOfMigrations(all format.Migrations) {
 	for _, m := range s.toRun {
 		if all.StageOf(m.Name) == format.StageAbandoned {
 			log.Warn("a migration was forgotten before it was done, and never runs again; remove "+
-				"it, or give it a new name", "migration", m.Name)
+				"it, or give it a new name and let it skip the records that are migrated already",
+				"migration", m.Name)
 		}
 	}
 	if name := all.FirstToAccept(); name != "" {

@@ -325,8 +325,9 @@ func (m *migrator) logWait(b migrationBatch) {
 		m.log.Warn("a migration waits for the feature level; once no host needs to go back to " +
 			"v0.9, run `kvctl level max`")
 	case format.WaitsForDecision:
+		advice := format.DecisionAdvice(m.Table.Name, m.Name, m.isOvertaken(b.all))
 		m.log.Warn("a migration waits for a decision, because it would change records again that "+
-			"a program without its name has written. "+format.DecisionAdvice(m.Table.Name, m.Name),
+			"a program without its name has written. "+advice,
 			"records", b.progress.Undecided, "example", string(b.progress.Example))
 	}
 }

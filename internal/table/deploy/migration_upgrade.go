@@ -24,7 +24,7 @@ func (s *startup) adoptMigrations(tx *kv.Tx, isStarting bool) (format.Migrations
 		if all.Names() == nil {
 			return nil
 		}
-		accepted, _, err := ReadAccepted(tx, s.Table)
+		accepted, _, err := table.ReadAccepted(tx, s.Table)
 		if err != nil {
 			return err
 		}

@@ -134,7 +134,7 @@ func newStartup(ctx context.Context, n *kv.Node, t *table.Table) (*startup, erro
 	var running kv.Item
 	err := steps.Persist(ctx, func() (err error) {
 		r := n.Reader(ctx, kv.Linearizable())
-		accepted, _, err = ReadAccepted(r, t)
+		accepted, _, err = table.ReadAccepted(r, t)
 		if err != nil {
 			return err
 		}
@@ -178,7 +178,7 @@ func (s *startup) edit(ctx context.Context, edit func(*kv.Tx, *notes)) error {
 
 // Accept implements trial.Step.
 func (s *startup) Accept(tx *kv.Tx) error {
-	accepted, types, err := ReadAccepted(tx, s.Table)
+	accepted, types, err := table.ReadAccepted(tx, s.Table)
 	if err != nil {
 		return err
 	}
@@ -239,7 +239,7 @@ func (s *startup) Accepted(ctx context.Context) {
 // followed it may have been a canary, and the next release then builds on this one.
 func (s *startup) makeTypeCurrent(ctx context.Context) error {
 	return s.n.Transact(ctx, func(tx *kv.Tx) error {
-		accepted, _, err := ReadAccepted(tx, s.Table)
+		accepted, _, err := table.ReadAccepted(tx, s.Table)
 		if err != nil {
 			return err
 		}
@@ -262,23 +262,4 @@ func (s *startup) TakeBack(ctx context.Context) {
 		hook.NodeOf(s.n).Logger().Warn("a failed start could not take back all that it had built; "+
 			"the next Prepare does", "table", s.Name, "indexes", s.trials, "error", err)
 	}
-}
-
-// ReadAccepted returns the declarations that have passed, with the types that v0.7 has accepted.
-func ReadAccepted(r kv.Reader, t *table.Table) (a format.Accepted, _ format.Types, _ error) {
-	types, err := table.ReadTypes(r, t.Keys)
-	if err != nil {
-		return a, types, err
-	}
-	it, err := table.LookUp(r, t.Keys.Accepted())
-	if err != nil {
-		return a, types, err
-	}
-	a, err = format.DecodeAccepted(it.Value)
-	if err != nil {
-		return a, types, fmt.Errorf("%w: %w; delete the key %q",
-			table.ErrSchema, err, t.Keys.Accepted())
-	}
-	a.Adopt(types)
-	return a, types, nil
 }

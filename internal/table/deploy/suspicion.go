@@ -77,7 +77,7 @@ func (s *startup) examine(ctx context.Context) error {
 	var accepted format.Accepted
 	err := steps.Persist(ctx, func() (err error) {
 		r := s.n.Reader(ctx)
-		accepted, sus.types, err = ReadAccepted(r, s.Table)
+		accepted, sus.types, err = table.ReadAccepted(r, s.Table)
 		if err != nil {
 			return err
 		}
@@ -87,7 +87,7 @@ func (s *startup) examine(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.RememberTypes(sus.types)
+	s.RememberTypes(accepted.History)
 	for _, x := range s.Indexes {
 		stored := sus.schema.Named(x.Name)
 		if stored.Kept() && !x.IsKindOf(stored) {
@@ -165,7 +165,7 @@ func (s *suspicion) undecodableError(err error) error {
 		err = fmt.Errorf("%w; this program changes the type of the fields %q", err, changed)
 	}
 	return fmt.Errorf("%w; convert such records with Options.Upgrade under a higher "+
-		"Options.Version, or change or delete them", err)
+		"Options.Version, which loses nothing, or change or delete them", err)
 }
 
 // misreadError refuses a type that would decode a record, but as another value.

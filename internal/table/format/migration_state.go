@@ -39,8 +39,17 @@ const (
 const UnnamedAdvice = "If this is a rollback, do nothing. If you have removed the migration for " +
 	"good, put its name into Options.Allows, or run `kvctl migration forget`."
 
-// DecisionAdvice is for a migration whose function would change migrated records again.
-func DecisionAdvice(table, name string) string {
+// DecisionAdvice is for a migration whose function would change migrated records again. See
+// Tracking.Overtaken for the last parameter.
+func DecisionAdvice(table, name string, isOvertaken bool) string {
+	if isOvertaken {
+		return fmt.Sprintf("Waiting is safe, and neither answer can be undone. A later migration "+
+			"or release may have cleared what its function reads, so a repeat can erase data, even "+
+			"that of a copy. It is safer to do its work on those records yourself, and then to run "+
+			"`kvctl migration accept %[1]s %[2]s`. `kvctl scan -keys %[3]s%[1]s/d/%[2]s/` lists "+
+			"them. Only if its input is still there, and it does no harm twice, run `kvctl "+
+			"migration repeat %[1]s %[2]s`.", table, name, Root)
+	}
 	return fmt.Sprintf("Waiting is safe, and neither answer can be undone. If its function does "+
 		"no harm twice, as a copy does, run `kvctl migration repeat %[1]s %[2]s`. If each record "+
 		"must get it only once, as with a bonus, run `kvctl migration accept %[1]s %[2]s`.",
@@ -112,6 +121,8 @@ type MigrationState struct {
 	UnnamedOn []string
 	// OnlyAccept says that it waits for a decision, and that its function must not run again.
 	OnlyAccept bool
+	// Overtaken is Tracking.Overtaken.
+	Overtaken bool
 }
 
 // States returns the migrations of a table that a running program declares, or that are under way.
@@ -168,6 +179,7 @@ func (s Site) stateOf(
 	m := MigrationState{Migration: all.Progress(name), Table: l.Name()}
 	m.UnnamedOn = s.unnamedOn(all, r, name)
 	m.OnlyAccept = all.NeedsAccept(name)
+	m.Overtaken = all.Tracked.Of(name).Overtaken
 	stage := all.StageOf(name)
 	if stage == StageDone && !m.OnlyAccept {
 		m.State = MigrationDone

@@ -29,6 +29,9 @@ type Tracking struct {
 	// Asks says that its next catch-up repeats nothing unasked. It has come outdated with an export
 	// of v0.9, which does not say whether a release has required it.
 	Asks bool `json:"asks,omitempty"`
+	// Overtaken says that what its function reads may have been cleared, so that no catch-up repeats
+	// it unasked. A migration that is declared after it has begun, or it has had a fence.
+	Overtaken bool `json:"overtaken,omitempty"`
 }
 
 // isFinal reports whether the migration's function must never get a record again.
@@ -87,6 +90,23 @@ func (all *Migrations) Track(name string) *Tracking {
 		all.Tracked = append(all.Tracked, Tracking{Name: name})
 	}
 	return &all.Tracked[i]
+}
+
+// NoteOvertaken sets Tracking.Overtaken for each of a program's migrations that it declares before
+// one which has begun. A release that does not declare the later one could not tell that.
+func (all *Migrations) NoteOvertaken(declared []string) {
+	for i, name := range declared {
+		if all.Tracked.Heeds(name) && slices.ContainsFunc(declared[i+1:], all.HasBegun) {
+			all.Track(name).Overtaken = true
+		}
+	}
+}
+
+// Unfence lifts the fence of a migration. The release that has required it may have moved data.
+func (all *Migrations) Unfence(name string) {
+	tracking := all.Track(name)
+	tracking.Overtaken = tracking.Overtaken || tracking.Fenced
+	tracking.Fenced = false
 }
 
 // SetCaughtUp notes that no marker of a migration is left.

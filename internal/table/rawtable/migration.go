@@ -101,6 +101,7 @@ func (c MigrationCommand) adopt(tx *kv.Tx) error {
 				here.Fenced = m.Fenced && storesMarkers(tx)
 				here.Forgotten = m.Forgotten || (m.Fenced && !here.Fenced)
 				here.Asks = m.Asks
+				here.Overtaken = m.Overtaken
 			}
 			// A raw import copies records and markers as they are, and so sets no flag for them.
 			if here := all.Tracked.Of(m.Name); m.Marked && !here.Fenced && !here.Forgotten {
@@ -128,7 +129,7 @@ func (c MigrationCommand) decide(tx *kv.Tx, all *format.Migrations) error {
 		all.SetOutdated(c.Name, false)
 		all.Forget(c.Name)
 	case admin.UnfenceMigration:
-		all.Track(c.Name).Fenced = false
+		all.Unfence(c.Name)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/table"
 	"github.com/hessonite/kv/internal/table/deploy"
+	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/internal/table/indexing"
 	"github.com/hessonite/kv/internal/testing/testtable"
 	"github.com/hessonite/kv/kvtable"
@@ -179,6 +180,68 @@ func TestTheRemediesForAnotherTypeWork(t *testing.T) {
 	inInstallation(t, firstRelease(), func(i installation) {
 		isRefused(i.T, i.try(rows((*rawImage)(nil), table.Options{})), "Options.Upgrade")
 		i.reads(rows((*rawImage)(nil), edited[rawImage]("logo.png", "bG9nbw==")), "bG9nbw==")
+	})
+}
+
+// isTool makes the last type that has started that of another main package.
+func (i installation) isTool() {
+	first := firstRelease()
+	accepted, _, err := table.ReadAccepted(i.n.Reader(i.Context()), first)
+	must(i.T, err)
+	accepted.Types[len(accepted.Types)-1].Programs = map[string]bool{"tool": true}
+	must(i.T, i.n.Set(i.Context(), first.Keys.Accepted(), accepted.Encode()))
+}
+
+// Before the conversion, a program with fewer fields has started once.
+func TestAToolHidesNoConversion(t *testing.T) {
+	type onlyID struct{ ID string }
+	type renamed struct{ ID, Logo string }
+	for _, hasOwnPackage := range []bool{true, false} {
+		inInstallation(t, firstRelease(), func(i installation) {
+			must(i.T, i.try(rows((*onlyID)(nil), table.Options{})))
+			if hasOwnPackage {
+				i.isTool()
+			}
+			converting := rows((*renamed)(nil), edited[renamed]("Image", "Logo"))
+			i.reads(converting, `"Logo":"logo.png"`)
+			bare := rows((*renamed)(nil), table.Options{Version: 1})
+			isRefused(i.T, i.try(bare), "keep Options.Upgrade")
+			testtable.Put(i, i.n, converting, renamed{"A", "logo.png"})
+			i.reads(bare, `"Logo":"logo.png"`)
+			if !hasOwnPackage {
+				return
+			}
+			rollback := firstRelease()
+			must(i.T, i.try(rollback))
+			rec, err := rollback.Read(i.n.Reader(i.Context()), table.NewKey("A"), new(format.Record))
+			must(i.T, err)
+			_, err = rollback.Decode(rec)
+			isRefused(i.T, err, `"image"`, "run a program of that version")
+		})
+	}
+}
+
+func TestTheRemedyForAnUpgradeThatChangesKeysWorks(t *testing.T) {
+	converting := func(index string) *table.Table {
+		next := rows((*app)(nil), edited[app]("logo.png", "logo.svg"))
+		testtable.Index(next, index, func(v app) table.Key { return table.NewKey(v.Image) })
+		return next
+	}
+	first := firstRelease()
+	testtable.Index(first, "image", func(v app) table.Key { return table.NewKey(v.Image) })
+	inInstallation(t, first, func(i installation) {
+		isRefused(i.T, i.try(converting("image")), "a new name if Options.Upgrade changes its keys")
+		i.reads(first, "logo.png")
+		next := converting("image2")
+		i.reads(next, "logo.svg")
+		var places []string
+		for h, err := range next.Indexes[0].Walk(i.n.Reader(i.Context()), table.Span{}, 0) {
+			must(i.T, err)
+			places = append(places, h.Place)
+		}
+		if len(places) != 1 || !strings.Contains(places[0], "logo.svg") {
+			i.Errorf("the new index has %q", places)
+		}
 	})
 }
 

@@ -48,6 +48,8 @@ type Table struct {
 	Records [2]Record
 	// Passed has the migrations whose pass over the records has ended.
 	Begun, Passed, Fenced Set
+	// Overtaken has the migrations whose input a later migration or release may have cleared.
+	Overtaken Set
 	// A migration's pass has yet to meet the IDs from Next up to, but without, End.
 	Next, End [Migrations]uint8
 }
@@ -141,6 +143,9 @@ func (t *Table) Work(d Decl, funcs []Func, running []Decl) (Verdict, int) {
 		return OK, -1
 	case hasStranger(m, running):
 		return Stranger, m
+	}
+	defer t.noteOvertaken(d)
+	switch {
 	case !t.Begun.Has(m):
 		t.beginPass(m)
 		return OK, m
@@ -151,6 +156,17 @@ func (t *Table) Work(d Decl, funcs []Func, running []Decl) (Verdict, int) {
 	}
 	t.endPass(m)
 	return t.catchUp(d, m, funcs[m]), m
+}
+
+// noteOvertaken stores which migrations d declares before one that has begun. A release that does
+// not declare the later one could not tell that.
+func (t *Table) noteOvertaken(d Decl) {
+	begun := d.Declares & t.Begun
+	for m := range Migrations {
+		if begun.Has(m) && begun>>(m+1) != 0 {
+			t.Overtaken |= 1 << m
+		}
+	}
 }
 
 // beginPass begins a migration. Its pass ends at the last record that exists now.
@@ -171,7 +187,7 @@ func (t *Table) endPass(m int) {
 // catchUp clears the first marker that needs no decision of a person.
 func (t *Table) catchUp(d Decl, m int, f Func) Verdict {
 	// A later migration may have cleared the function's input.
-	hasLater := (d.Declares&t.Begun)>>(m+1) != 0
+	hasLater := t.Overtaken.Has(m) || (d.Declares&t.Begun)>>(m+1) != 0
 	repeats := f.Repeatable && !hasLater
 	verdict := OK
 	for id, record := range t.Records {
@@ -231,6 +247,7 @@ func (t *Table) Unfence(m int, running []Decl) bool {
 	if slices.ContainsFunc(running, func(d Decl) bool { return d.Requires.Has(m) }) {
 		return false
 	}
+	t.Overtaken |= t.Fenced & (1 << m)
 	t.Fenced &^= 1 << m
 	return true
 }

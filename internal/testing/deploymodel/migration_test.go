@@ -43,6 +43,11 @@ func TestCopyAndClearInOneRelease(t *testing.T) {
 		records: 1, repeatable: true, unattended: true})
 	w.save(first, 0, 1)
 	expect(t, "split", w, "read", "no person", "remedy")
+
+	// A single host keeps declaring its migrations, and may return to the release that only copies.
+	w.story = new(*w.story)
+	w.decls = []Decl{first, Programs()[1], both, both}
+	expect(t, "split with a release between", w, "read", "no person", "remedy")
 }
 
 func TestUnfence(t *testing.T) {
@@ -54,4 +59,9 @@ func TestUnfence(t *testing.T) {
 	expect(t, "bonus", world(Bonus))
 	// Release 1 cannot read data that has moved, of which kvctl warns.
 	expect(t, "split", world(Split), "read", "kept", "remedy")
+
+	// Only a wrong answer erases that data.
+	w := newTableWorld(story{kind: Split, decls: Programs()[:4], hosts: 1, records: 1,
+		unfences: true, repeatable: true, unattended: true})
+	expect(t, "repeatable split", w, "read", "no person", "remedy")
 }

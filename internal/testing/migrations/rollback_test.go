@@ -291,18 +291,70 @@ func TestTheMarkerOfAnExpiredRecordGoes(t *testing.T) {
 	})
 }
 
-// The release has cleared the streets that its copy would read.
+// overtakenAdvice is what a copy's decision says once the streets may have been cleared.
+var overtakenAdvice = []string{"Waiting is safe", "a repeat can erase data", "It is safer",
+	"kvctl migration accept clients copy", "kvctl scan -keys " + layout.Markers("copy") + "`",
+	"Only if", "kvctl migration repeat clients copy"}
+
+// A release has cleared the streets that the copy would read. The one that follows the rollback may
+// not know that.
 func TestRepeatableAsksOnceALaterMigrationHasBegun(t *testing.T) {
+	for _, declaresClear := range []bool{true, false} {
+		alone(t, func(s *shop) {
+			both := plain().withCopy(kvtable.Repeatable()).withClear()
+			s.deploy(both)
+			s.deploy(plain())
+			s.save(client{ID: "ann", Credit: 5}, client{ID: "bob", Street: "Yew"})
+			if declaresClear {
+				s.deploy(both)
+			} else {
+				s.deploy(plain().withCopy(kvtable.Repeatable()))
+			}
+			s.holds(addresses, "[{ann Elm 0} {bob Oak 0}]")
+			s.says(s.status(), "Name:copy State:waiting WaitsFor:decision")
+			s.says(s.status(), overtakenAdvice...)
+			s.says(s.logged(), overtakenAdvice...)
+
+			must(s, s.saveAs(release{Table: addresses}, client{ID: "bob", Street: "Yew"}))
+			must(s, s.kvctl(admin.AcceptMigration, "copy"))
+			s.deploy(both)
+			s.isDone(both, true)
+			s.holds(addresses, "[{ann Elm 0} {bob Yew 0}]")
+			s.holds(both.Table, "[{ann  5} {bob  0}]")
+		})
+	}
+}
+
+// The release with Requires has stored a street only in the new table.
+func TestRepeatableAsksAfterAFenceWasLifted(t *testing.T) {
 	alone(t, func(s *shop) {
-		both := plain().withCopy(kvtable.Repeatable()).withClear()
-		s.deploy(both)
+		second := plain().withCopy(kvtable.Repeatable())
+		s.deploy(second)
+		s.deploy(requiring("copy"))
+		must(s, s.saveAs(release{Table: addresses}, client{ID: "ann", Street: "Ash"}))
+		s.deploy(second)
+		must(s, s.kvctl(admin.UnfenceMigration, "copy"))
 		s.deploy(plain())
-		s.save(client{ID: "ann", Credit: 5})
-		s.deploy(both)
-		s.says(s.status(), "Name:copy State:waiting WaitsFor:decision")
+		s.save(client{"ann", "Elm", 5})
+		s.deploy(second)
+		s.says(s.status(), overtakenAdvice...)
 		must(s, s.kvctl(admin.AcceptMigration, "copy"))
-		s.isDone(both, true)
-		s.holds(addresses, "[{ann Elm 0} {bob Oak 0}]")
+		s.isDone(second, true)
+		s.holds(addresses, "[{ann Ash 0} {bob Oak 0}]")
+	})
+}
+
+func TestAMigrationThatIsOnlyAllowedWaitsForItsDeclaration(t *testing.T) {
+	alone(t, func(s *shop) {
+		bonus := plain().withSlowBonus()
+		s.deploy(bonus)
+		s.deploy(allowing("bonus"))
+		time.Sleep(time.Minute)
+		s.says(s.status(), "WaitsFor:declaration", "waits for a program that declares it")
+		s.deploy(bonus)
+		time.Sleep(time.Minute)
+		s.isDone(bonus, true)
+		s.holds(bonus.Table, "[{ann Elm 10} {bob Oak 10}]")
 	})
 }
 
@@ -396,12 +448,17 @@ func TestAMigrationThatIsForgottenHalfWayIsNeverDone(t *testing.T) {
 		time.Sleep(time.Minute)
 		s.isDone(bonus, false)
 		s.says(s.logged(), "forgotten before it was done")
-		s.refuses(s.start(requiring("bonus")), "forgotten before it was done", "under a new name")
+		s.refuses(s.start(requiring("bonus")), "forgotten before it was done", "under a new name",
+			"skip the records that are migrated already", "only if")
+		s.deploy(plain()) // the second remedy
+		s.holds(bonus.Table, "[{ann Elm 10} {bob Oak 0}]")
 
 		renamed := plain()
 		s.deploy(renamed.with("bonus-2", func(tx *kv.Tx, c client) error {
-			c.Credit = 10
-			return renamed.Put(tx, c)
+			if c.Credit > 0 {
+				return nil
+			}
+			return renamed.payBonus(tx, c)
 		}))
 		s.deploy(requiring("bonus-2"))
 		s.holds(bonus.Table, "[{ann Elm 10} {bob Oak 10}]")

@@ -59,7 +59,7 @@ func (c *reportBuilder) checkMigration(m format.MigrationState) {
 			says("%s waits for a decision. A program that does not name it may have changed %s "+
 				"that it would change again%s.", titleOf(m),
 				words.Count(int(m.Undecided), "record"), example).
-			advises("%s", format.DecisionAdvice(m.Table, m.Name))
+			advises("%s", format.DecisionAdvice(m.Table, m.Name, m.Overtaken))
 	case m.State == format.MigrationFailing && !c.showsData:
 		where, remedy := "", mendCause
 		if m.Record != nil {
