@@ -316,7 +316,13 @@ type tableState struct {
 // compare lets the model do all that the processes can do by themselves, and waits until they have.
 // What they do beyond that is found by a later comparison.
 func (w *tableWorld) compare() {
+	cursors := w.model.Next
 	want := w.settleModel()
+	if w.model.Next != cursors && slices.Contains(want.Waits[:], format.MigrationFailing) {
+		// A pass that fails waits before its next attempt. The state does not show when that has
+		// got over a record that it leaves as it is.
+		time.Sleep(settleLimit)
+	}
 	got := w.readState(want)
 	for began := time.Now(); got != want; got = w.readState(want) {
 		if time.Since(began) > settleLimit {
