@@ -7,6 +7,8 @@ import (
 	"iter"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
@@ -140,6 +142,37 @@ func TestALoopSkipsInsertedRecordsThroughASplit(t *testing.T) {
 			must(t, second(c.Node(0).Split(t.Context(), half, []string{kvtest.ID(1)})))
 			b.change(t, n)
 		})
+	})
+}
+
+// The new primary gives the LSNs of the dropped writes to the loop's own inserts.
+func TestALoopFailsIfAFailoverDropsTheEndOfItsLog(t *testing.T) {
+	testkit.Slow(t)
+	kvtest.Bubble(t, func(t *testing.T) {
+		c := kvtest.NewCluster(t, 3, kvtest.WithCoordinator(cluster.WithAutoFailover(true)))
+		b, ctx := newBilling(true), t.Context()
+		must(t, second(c.Node(0).AssignSlots(ctx, cluster.AllSlots())))
+		must(t, c.Node(1).Replicate(ctx, kvtest.ID(0)))
+		n := c.Node(2)
+		must(t, b.Prepare(ctx, n))
+		b.write(t, n, 1, "")
+		synctest.Sleep(time.Second)
+		c.Network.Delay(cluster.NodeID(kvtest.ID(0)), cluster.NodeID(kvtest.ID(1)), time.Minute)
+		for range 20 {
+			must(t, c.Node(0).Set(ctx, []byte("lost"), nil, kv.AckLocal()))
+		}
+		var failure error
+		for v, err := range b.All(n.Reader(ctx), Query{}) {
+			failure = err
+			if err == nil && v.Month != 1 {
+				t.Fatalf("the loop has met %+v", v)
+			}
+			if v.Customer == 5 {
+				c.Kill(0)
+				b.write(t, n, 2, "")
+			}
+		}
+		is(t, failure, kv.ErrVersionGone)
 	})
 }
 

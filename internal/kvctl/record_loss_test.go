@@ -52,7 +52,10 @@ func TestSetTakesARecordAsPeopleSaveIt(t *testing.T) {
 		d.must(n.Set(d.Context(), []byte("kvtable/raw/r/a#"), []byte("1 0 $ \xff\x00")))
 		d.write("new", wide)
 		d.kvctl("set -record -file new kvtable/raw/r/a#", 0)
-		d.prints("get -raw kvtable/raw/r/a#", "1 0 $ "+wide)
+		got := d.results("get", "-raw", "kvtable/raw/r/a#")
+		if !strings.HasSuffix(got, " $ "+wide) {
+			d.Errorf("the record is %q, want the bytes of the file as its value", got)
+		}
 		d.kvctl("set -file new plain", 0)
 		d.prints("get -raw plain", wide)
 	})

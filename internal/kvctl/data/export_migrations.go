@@ -30,6 +30,7 @@ func withMigrations(prefixes []admin.KeyPrefix) []admin.KeyPrefix {
 func forExport(e admin.Entry, prefixes []admin.KeyPrefix) (admin.Entry, bool) {
 	table, id := format.Locate(e.Key)
 	if table.Prefix == "" || id != "" {
+		e.Value = format.WithoutProvenance(e.Key, e.Value)
 		return e, true
 	}
 	if !bytes.Equal(e.Key, table.BegunMigrations()) {

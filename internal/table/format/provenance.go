@@ -40,17 +40,31 @@ func (r *Record) ExistedAt() cluster.LSN {
 	return min(r.Created, r.Entry.LSN())
 }
 
+// WithoutProvenance returns the value of a key without the words that describe a record's last
+// write. They mean nothing in another store, and would make equal records differ.
+func WithoutProvenance(key, value []byte) []byte {
+	return editProvenance(key, value, func(r *Record) {
+		r.Created = 0
+		r.IsMaintenance = false
+	})
+}
+
 // AsUserWrite returns a value for a write that bypasses Change. If it is a record that maintenance
-// wrote last, the result lacks that flag, because the watches would leave out the new write.
+// wrote last, the result is without that flag, because the watches would skip the new write.
 func AsUserWrite(key, value []byte) []byte {
+	return editProvenance(key, value, func(r *Record) { r.IsMaintenance = false })
+}
+
+// editProvenance returns a value as it is unless it is a record with a provenance.
+func editProvenance(key, value []byte, edit func(*Record)) []byte {
 	table, id := Locate(key)
 	if id == "" {
 		return value
 	}
 	r, err := table.DecodeValue(key, value)
-	if err != nil || !r.IsMaintenance {
+	if err != nil || (r.Created == 0 && !r.IsMaintenance) {
 		return value
 	}
-	r.IsMaintenance = false
+	edit(r)
 	return table.Encode(r)
 }

@@ -210,7 +210,7 @@ func (w *writing) load(ctx context.Context) error {
 		if w.loadsAsRecord(e) {
 			records = append(records, e)
 		} else {
-			e.Value = format.AsUserWrite(e.Key, e.Value)
+			e.Value = format.WithoutProvenance(e.Key, e.Value)
 			i := owners[cluster.KeySlot(e.Key)]
 			groups[i] = append(groups[i], e)
 		}
@@ -282,7 +282,7 @@ func (w *writing) missing(entries []admin.Entry, items []kv.Item) (missing []adm
 		switch it := items[i]; {
 		case !it.Exists():
 			missing = append(missing, e)
-		case bytes.Equal(format.AsUserWrite(e.Key, it.Value), e.Value):
+		case bytes.Equal(format.WithoutProvenance(e.Key, it.Value), e.Value):
 			w.outcome.Same++
 		default:
 			w.outcome.LeftOut = append(w.outcome.LeftOut,
