@@ -118,6 +118,7 @@ func (h *holder) heed(ctx context.Context) error {
 		if d.allLost {
 			text, shown = "at %s the store had lost all earlier backups, as if its volume were "+
 				"not mounted, or not shared by all hosts: %s", h.Keep
+			h.news.Oldest, h.outdated = time.Time{}, h.losses.Load()
 		}
 		s.Damage = fmt.Sprintf(text, now.UTC().Format(time.RFC3339), survey.Text(d.err))
 		s.DamageUntil, changed = now.Add(shown), true

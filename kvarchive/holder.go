@@ -23,8 +23,9 @@ const (
 	giveUpAfter      = time.Minute
 )
 
-// maxMarkerAge is how old the marker of a cluster without writes becomes.
-const maxMarkerAge = 10 * time.Minute
+// maxMarkerAge is how old the marker of a cluster without writes becomes. The marker is all that such
+// a cluster stores, so this is also how soon it notices that the store refuses writes.
+const maxMarkerAge = time.Minute
 
 // holder is the work of one host while it has the lock. One goroutine makes the cuts, and owns most
 // fields. Others merge, check and sweep, so that no cut waits for that. They read its plan, and
@@ -51,8 +52,10 @@ type holder struct {
 	mended  bool            // last has replaced a broken chain
 	marked  clock.Stopwatch // since the marker was last stored
 	news    news
-	packer  packed.Packer
-	counts  counts
+	// outdated are losses that were counted before the store lost all its files.
+	outdated *losses
+	packer   packed.Packer
+	counts   counts
 	// seen has, for groups without changes, the version up to which that is known. The archive's
 	// own writes go on, so the version of a chain would soon be out of the log's reach.
 	seen  map[cluster.GroupID]kv.Version

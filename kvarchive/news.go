@@ -106,7 +106,9 @@ func (h *holder) tell(ctx context.Context, failure error) {
 			n.CheckBy = n.Since
 		}
 		if l := h.losses.Load(); l != nil { // until then, those of the last holder stay
-			n.Oldest = l.oldest
+			if l != h.outdated {
+				n.Oldest = l.oldest
+			}
 			n.Lost = l.lost
 			n.Loss = l.String()
 		}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/backup"
 	"github.com/hessonite/kv/internal/node/config"
@@ -73,6 +74,7 @@ type Node struct {
 	Archives     archives
 	LongTasks    longTasks
 
+	opened  clock.Stopwatch
 	refused causes // why the cluster refuses this node; used only by proposals
 
 	openings  atomic.Pointer[[]storage.Opening] // groups that this node has opened, or may open
@@ -108,7 +110,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	cfg.Keeper, cfg.Time = keeper, timeOf(&cfg)
 	n := &Node{
 		cfg: &cfg, log: cfg.Logger, inc: cfg.Incarnation, coord: cfg.Coordinator,
-		leaving: make(chan struct{}), closed: make(chan struct{}),
+		leaving: make(chan struct{}), closed: make(chan struct{}), opened: clock.Start(),
 	}
 	n.Operator = newOperator(n)
 	n.engine = cfg.Engine

@@ -36,6 +36,15 @@ func (n *Node) Survey(ctx context.Context) (survey.Result, error) {
 	return r, err
 }
 
+// Ask is Survey for a single node, which may be this one.
+func (n *Node) Ask(ctx context.Context, other cluster.NodeInfo) survey.Answer {
+	if other.ID == n.cfg.ID {
+		return survey.Answer{Node: n.describe()}
+	}
+	r := surveyRound{n: n}
+	return r.ask(ctx, transport.Peer{ID: other.ID, Addr: other.Addr})
+}
+
 // surveyRound is one round of Survey. It also returns how many questions it has asked.
 func (n *Node) surveyRound(ctx context.Context) (survey.Result, int) {
 	r := surveyRound{n: n, Result: survey.Result{

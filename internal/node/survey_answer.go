@@ -44,7 +44,7 @@ func (n *Node) describe() survey.Node {
 		Delay: s.Delay, Starved: s.Delay >= StarvedFrom, Trouble: s.Trouble, Renewal: s.Renewal,
 		Index: s.Index.State.String(), IndexPercent: s.Index.Percent(),
 		Transactions: describeTransactions(s.Transactions), Archive: s.Archive,
-		Progress: n.LongTasks.list(),
+		Progress: n.LongTasks.list(), JustOpened: n.opened.Elapsed() < survey.JustOpenedFor,
 	}
 	d.Overload, d.OverloadPeer = string(s.Overload.Cause), s.Overload.Peer
 	d.ClockOffset, d.ClockDispute = s.Clock.Offset, s.Clock.Dispute
@@ -95,7 +95,8 @@ func (n *Node) describeService(d *survey.Node) {
 	if s == nil || !n.lease.HeldBy(s.Term) {
 		return
 	}
-	d.Reads, d.Lacks = s.Slots.Set(), max(0, n.cfg.Need()-s.Term.Copies(n.cfg.Hosted))
+	d.Need = n.cfg.Need()
+	d.Reads, d.Lacks = s.Slots.Set(), max(0, d.Need-s.Term.Copies(n.cfg.Hosted))
 	if s.Write {
 		d.Writes = s.Writable.Set()
 	}

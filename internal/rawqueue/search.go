@@ -58,7 +58,7 @@ func (s search) in(j Job) (best Hit) {
 	}
 	s.inName(&best, "lane", j.Lane().Text())
 	if j.Schedule != "" {
-		s.inName(&best, "schedule", j.Schedule.Text())
+		s.inSchedule(&best, j.Schedule)
 	}
 	if len(j.Unique)+len(j.Coalesce) > 0 {
 		s.inName(&best, "key", j.UniqueKey())
@@ -73,11 +73,19 @@ func (s search) in(j Job) (best Hit) {
 
 // inSeries is in for a periodic job.
 func (s search) inSeries(p Series) (best Hit) {
-	s.inName(&best, "schedule", p.Name.Text())
 	s.inName(&best, "lane", p.Name.Lane().Text())
+	s.inSchedule(&best, p.Name)
 	s.inText(&best, "schedule", p.Given().String(), false)
 	s.inText(&best, "value", string(jsonescape.Undo(p.Value)), false)
 	return best
+}
+
+// inSchedule also finds the name of a schedule followed by its lane, as the page shows them.
+func (s search) inSchedule(best *Hit, name SeriesName) {
+	s.inName(best, "schedule", name.Text())
+	if name.Lane() != "" {
+		s.inName(best, "schedule", name.Text()+" "+name.Lane().Text())
+	}
 }
 
 // inName is inText for a name, of which only the whole is exact.

@@ -25,11 +25,14 @@ type Capacity struct {
 	Workers int
 	PerLane int    // 0 means no limit
 	Type    string // the TypeID of the values that it knows
+	// Process is the result of ProcessOf. CapacityOf leaves it empty.
+	Process string
 }
 
 // NewConsumerID returns an ID that no other consumer has.
 func (c Capacity) NewConsumerID() string {
-	return fmt.Sprintf("%.16s-%d-%d-%s", rand.Text(), c.Workers, c.PerLane, c.Type)
+	return fmt.Sprintf("%.16s%s%s-%d-%d-%s", rand.Text(), processMark, c.Process, c.Workers,
+		c.PerLane, c.Type)
 }
 
 // CapacityOf takes the ID of a consumer, or the queue key of its lease.

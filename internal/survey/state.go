@@ -67,11 +67,14 @@ type Node struct {
 	GaveUp bool // it has left its group, because its first sync made no progress
 	Group  cluster.GroupID
 	Epoch  cluster.Epoch
+	// JustOpened holds for JustOpenedFor after the node was opened.
+	JustOpened bool `json:",omitempty"`
 
 	// Reads are the slots that it serves as primary right now. Of these it holds no writes to
 	// Writes, but refuses them while DiskFull is set or Lacks is not 0.
 	Reads, Writes cluster.SlotSet
 	Lacks         int             // members in sync that MinInSync requires, and that are missing
+	Need          int             `json:",omitempty"` // members in sync that a write needs; 0 from v0.9
 	GivenAway     cluster.SlotSet // see kv.Status
 	Replicas      []Replica
 	Linked        bool  // to its primary
@@ -105,6 +108,9 @@ type Node struct {
 	Changes []Change
 	Plan    Plan // only from the first node of a host
 }
+
+// JustOpenedFor is how long a sound node may take until it serves.
+const JustOpenedFor = 10 * time.Second
 
 // NoKey is the KeyID of a node whose directory is not encrypted.
 const NoKey = "none"

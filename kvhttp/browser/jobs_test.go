@@ -76,6 +76,12 @@ func (o *operator) open(url string) { must(o.T, chromedp.Do(o.tab, chromedp.Navi
 func (o *operator) load(script string) {
 	o.Helper()
 	eval[bool](o.T, o.tab, "window.left = true; "+script+"; true")
+	o.awaitLoad()
+}
+
+// awaitLoad waits for the page that follows one on which window.left was set.
+func (o *operator) awaitLoad() {
+	o.Helper()
 	for poll := time.Tick(20 * time.Millisecond); ; <-poll {
 		must(o.T, o.tab.Err())
 		loaded, _ := chromedp.Run(o.tab,

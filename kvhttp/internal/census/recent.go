@@ -23,10 +23,11 @@ const (
 	firstWait = time.Second
 )
 
-// Figures are those of all tables and queues.
+// Figures are those of all tables, queues and plain keys.
 type Figures struct {
 	Tables  []admin.TableReport
 	Queues  []admin.QueueReport
+	Plain   Plain
 	At      time.Time // when they were measured
 	Failed  bool      // a later measurement has failed
 	Pending bool      // the first measurement is under way
@@ -84,11 +85,16 @@ func (r *recent) measure(ctx context.Context, n *kv.Node) {
 	if err == nil {
 		queues, err = data.Queues(ctx, n)
 	}
+	var plain Plain
+	if err == nil {
+		plain, err = plainKeys(ctx, n, Light())
+	}
 	for i := range queues {
 		queues[i].LongestLanes = nil // their names are the users' data
 	}
 	if f.Failed = err != nil; !f.Failed {
 		f.Tables, f.Queues, f.At = tables, queues, time.Now()
+		f.Plain = plain
 	}
 	r.last.Store(&f)
 }

@@ -30,6 +30,7 @@ func (c *reportBuilder) findProblems() {
 	}
 	c.adviseOneForce()
 	c.checkSilent()
+	c.checkMissingNodes()
 	c.checkParts()
 	for _, id := range c.ids {
 		c.checkNode(id)

@@ -49,9 +49,10 @@ func (c *reportBuilder) checkService(g cluster.Group) {
 		c.deadSlots(g, g.Slots.Minus(reads))
 	case writes.Len() == g.Slots.Len() || a.DiskFull: // checkSpace reports that
 	case a.Trouble == cluster.HungDisk: // and checkSick this
-	case a.Lacks > 0:
+	case c.lacksInSync(g) > 0:
 		c.adviseCopy(g, c.problem(report.VerdictAct, "too_few_in_sync", id).
-			says("Group %s refuses writes: it needs %d more in sync.", c.name(g), a.Lacks))
+			says("Group %s refuses writes: it needs %d more in sync.", c.name(g),
+				c.lacksInSync(g)))
 	default:
 		c.problem(report.VerdictWatch, "writes_held", id).
 			says("%s holds back writes to %s while they change hands.",
@@ -180,7 +181,7 @@ func (c *reportBuilder) checkCopies(g cluster.Group) {
 		}
 	}
 	switch {
-	case g.Slots.IsEmpty() || c.Answers[id].Lacks > 0 || c.standalone():
+	case g.Slots.IsEmpty() || c.lacksInSync(g) > 0 || c.standalone():
 	case !spare:
 		c.adviseCopy(g, c.problem(report.VerdictWatch, "no_replica", id).
 			says("Group %s has no replica in sync: if %s fails, nobody takes over.", c.name(g), id))

@@ -19,10 +19,34 @@ func (c *reportBuilder) silent(id cluster.NodeID) bool {
 	return condition == ConditionSilent
 }
 
+// isMissingOnItsHost reports whether a node is silent although its host answers. That is so for the
+// further nodes of a host which has just started, or has lost its disk.
+func (c *reportBuilder) isMissingOnItsHost(id cluster.NodeID) bool {
+	host := cluster.NodeID(id.Host())
+	a, asked := c.Answers[host]
+	return c.hosted() && id != host && c.silent(id) && asked && a.Err == nil && !c.silent(host)
+}
+
+func (c *reportBuilder) isDownWithItsHost(id cluster.NodeID) bool {
+	return c.silent(id) && !c.isMissingOnItsHost(id)
+}
+
+// checkMissingNodes makes one problem of the silent nodes whose hosts run.
+func (c *reportBuilder) checkMissingNodes() {
+	ids := c.nodes(c.isMissingOnItsHost)
+	if len(ids) == 0 {
+		return
+	}
+	c.problem(report.VerdictWatch, "no_answer", ids...).
+		says("No answer from %s, although %s.", c.list(ids), c.are(hostsOf(ids), "running")).
+		advises("After a start this passes. Copies that were lost with a disk are made anew:").
+		run("status -wait healthy")
+}
+
 // checkSilent makes one problem of all nodes that do not answer, and of their votes. It offers to
 // remove only one that stays away: most are just being restarted.
 func (c *reportBuilder) checkSilent() {
-	ids := c.nodes(c.silent)
+	ids := c.nodes(c.isDownWithItsHost)
 	if len(ids) == 0 {
 		return
 	}

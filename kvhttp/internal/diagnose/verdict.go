@@ -34,6 +34,8 @@ func Unanswered(p Snapshot, err error) report.ClusterReport {
 func (c *reportBuilder) headline() string {
 	slots := c.out.Slots
 	switch down := slots.Dead + slots.Unowned; {
+	case c.isStarting:
+		return fmt.Sprintf("%s is starting.", c.By)
 	case c.awaitedFounders() != nil:
 		return fmt.Sprintf("Waiting for %s. A new cluster needs all %s.",
 			c.list(c.awaitedFounders()), words.Small(len(c.Quorum.Voters)))
@@ -88,6 +90,7 @@ var gists = map[string]string{
 	"failover_waits":     "no copy is known to be complete",
 	"too_few_in_sync":    "too few copies are in sync",
 	"no_replica":         "no second copy is in sync",
+	"no_answer":          "a copy is missing",
 	"few_copies":         "a copy is missing",
 	"not_in_sync":        "a copy is not in sync",
 	"disk_low":           "a disk is nearly full",
@@ -129,7 +132,7 @@ func (c *reportBuilder) gist(p report.Problem) string {
 			return c.are(down, "down")
 		}
 	case "dead_slots", "failover_waits":
-		if slices.ContainsFunc(about, c.silent) {
+		if slices.ContainsFunc(about, c.isDownWithItsHost) {
 			return c.are(down, "down")
 		}
 	case "disk_full":
@@ -155,7 +158,7 @@ func (c *reportBuilder) causesOfNoQuorum() (causes []string) {
 
 // downHosts includes voters, because without a quorum a host may know of no node.
 func (c *reportBuilder) downHosts() []cluster.NodeID {
-	return hostsOf(append(c.nodes(c.silent), c.voters(isDown)...))
+	return hostsOf(append(c.nodes(c.isDownWithItsHost), c.voters(isDown)...))
 }
 
 // longestNames keeps a headline to a few lines on a phone. The problems name the hosts anyway.

@@ -3,7 +3,6 @@ package jobpage
 import (
 	"context"
 	"crypto/rand"
-	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -140,7 +139,7 @@ func readQuestion(ctx context.Context, n *kv.Node, a address, what action) (*que
 	if len(q.Rows) > 0 && a.ErrorGroup != "" {
 		q.Cause = rawqueue.Cause(q.Rows[0].Error)
 	}
-	return q, e.markAttempts(q.Rows)
+	return q, e.markRows(q.Rows)
 }
 
 // Label says what the button does, and to whose jobs.
@@ -183,8 +182,9 @@ func (h *Handler) act(ctx context.Context, w http.ResponseWriter, r *http.Reques
 	hook.NodeOf(h.node).Logger().Info("an operator has steered jobs", "queue", a.Queue,
 		"action", what.Name, "keys", changed, "failed", err != nil)
 	if err != nil {
-		h.fail(w, r, http.StatusServiceUnavailable, fmt.Sprintf("That has stopped after at least "+
-			"%s. Reload this page to do the rest. The cause: %v", words.Count(changed, "job"), err))
+		h.send(w, r, http.StatusServiceUnavailable, view{
+			Failure: "That has stopped after at least " + words.Count(changed, "job") + ".",
+			Advice:  "Reload this page to do the rest.", Cause: err.Error()})
 		return
 	}
 	back := a.After("").Link()

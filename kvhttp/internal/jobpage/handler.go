@@ -16,10 +16,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/rawqueue"
-	"github.com/hessonite/kv/kvhttp/internal/data"
 	"github.com/hessonite/kv/kvhttp/internal/diagnose"
 	"github.com/hessonite/kv/kvhttp/internal/pages"
 	"github.com/hessonite/kv/kvhttp/internal/reply"
@@ -123,15 +121,17 @@ func refusalOf(r *http.Request) string {
 		r.Header.Get("Origin"), r.Host)
 }
 
-// view is the data of the templates. At most one of the fields after Notice is set. If none is, it
-// shows that there is no queue.
+// view is the data of the templates. At most one of the fields from Failure on is set. If none
+// is, it shows that there is no queue.
 type view struct {
 	At     time.Time
 	Name   string // of the queue
 	Notice *notice
+	// These two go with a Failure of the store.
+	Advice, Cause string
 
 	Failure   string
-	Queues    []admin.QueueReport
+	Queues    []queueState
 	Queue     *queueView
 	Question  *question
 	Schedules *scheduleList
@@ -180,7 +180,8 @@ func (h *Handler) show(ctx context.Context, w http.ResponseWriter, r *http.Reque
 	case errors.Is(err, kv.ErrNotFound):
 		h.fail(w, r, http.StatusNotFound, "No job has that ID. It may be done, or cancelled.")
 	case err != nil:
-		h.fail(w, r, http.StatusServiceUnavailable, "The store cannot be read: "+err.Error())
+		h.send(w, r, http.StatusServiceUnavailable, view{Failure: "The store cannot be read.",
+			Advice: "The status page of the cluster, or kvctl status, says why.", Cause: err.Error()})
 	default:
 		h.send(w, r, http.StatusOK, v)
 	}
@@ -188,7 +189,7 @@ func (h *Handler) show(ctx context.Context, w http.ResponseWriter, r *http.Reque
 
 func (h *Handler) read(ctx context.Context, a address, query url.Values) (v view, err error) {
 	if a.Queue == "" {
-		v.Queues, err = data.Queues(ctx, h.node)
+		v.Queues, err = readQueues(ctx, h.node)
 		return v, err
 	}
 	// A slip in the name must not look like a queue that is all right.

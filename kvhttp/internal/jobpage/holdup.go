@@ -22,7 +22,8 @@ type explainer struct {
 	reader kv.Reader
 	now    time.Time
 	rawqueue.Intake
-	usage func() (rawqueue.Usage, error) // read when a job first needs it
+	silent int                            // consumers whose process does not answer, and which Intake leaves out
+	usage  func() (rawqueue.Usage, error) // read when a job first needs it
 }
 
 func newExplainer(ctx context.Context, n *kv.Node, q rawqueue.Queue) (*explainer, error) {
@@ -30,8 +31,13 @@ func newExplainer(ctx context.Context, n *kv.Node, q rawqueue.Queue) (*explainer
 	if err != nil {
 		return nil, err
 	}
+	silent, err := rawqueue.NewProcesses(n).SilentConsumers(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	in.Consumers = max(in.Consumers-silent, 0)
 	usage := sync.OnceValues(func() (rawqueue.Usage, error) { return q.Usage(ctx, n) })
-	return &explainer{q, n.Reader(ctx), n.Now(), in, usage}, nil
+	return &explainer{q, n.Reader(ctx), n.Now(), in, silent, usage}, nil
 }
 
 // standstill says why the queue starts no job at all, or returns "".
@@ -51,6 +57,9 @@ func (e *explainer) holdup(j rawqueue.Job) (string, error) {
 	if why := e.standstill(); why != "" {
 		return why, nil
 	}
+	if j.UnknownFields != "" {
+		return "it has fields that no running consumer knows (" + j.UnknownFields + ")", nil
+	}
 	if j.Blocked {
 		return "another job has to end first", nil
 	}
@@ -68,7 +77,7 @@ func (e *explainer) holdup(j rawqueue.Job) (string, error) {
 	room := usage.RoomFor(j.Lane())
 	switch {
 	case room.IsLaneFull:
-		return "its lane has reached PerLane, with " + words.Count(room.InLane, "running job"), nil
+		return laneIsFull(room), nil
 	case room.Workers == 1 && room.Free == 0:
 		return "the queue's only worker is busy", nil
 	case room.Workers > 1 && room.Free == 0:
@@ -77,6 +86,25 @@ func (e *explainer) holdup(j rawqueue.Job) (string, error) {
 		return "no consumer has renewed its lease for " + span(room.Silent), nil
 	}
 	return "no consumer has started it yet", nil
+}
+
+func laneIsFull(room rawqueue.Room) string {
+	return "its lane has reached PerLane, with " + words.Count(room.InLane, "running job")
+}
+
+// holdupByLane says whether PerLane keeps a due job from starting, however short its wait has been.
+func (e *explainer) holdupByLane(j rawqueue.Job) (string, error) {
+	if j.Lane() == "" || j.Due().After(e.now) {
+		return "", nil
+	}
+	usage, err := e.usage()
+	if err != nil {
+		return "", err
+	}
+	if room := usage.RoomFor(j.Lane()); room.IsLaneFull {
+		return laneIsFull(room), nil
+	}
+	return "", nil
 }
 
 // pause says why a job that is not due waits again, or returns "" if it waits for the first time.
@@ -132,17 +160,34 @@ func (e *explainer) attempt(j rawqueue.Job) (attempt, error) {
 	return attempt{all[j.ID()]}, err
 }
 
-// markAttempts sets Attempt in some rows.
-func (e *explainer) markAttempts(rows []row) error {
+// markRows sets Attempt and IsHeld in some rows.
+func (e *explainer) markRows(rows []row) error {
 	var jobs []rawqueue.Job
 	for _, row := range rows {
 		jobs = append(jobs, row.Job)
 	}
 	all, err := e.queue.Attempts(e.reader, e.now, jobs...)
+	if err != nil {
+		return err
+	}
 	for i := range rows {
 		rows[i].Attempt = attempt{all[rows[i].ID()]}
+		rows[i].IsHeld, err = e.isHeld(rows[i].Job)
+		if err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
+}
+
+// isHeld reports whether a job is the waiting run of a schedule that is held. Only schedules of
+// Periodic can be, and those have no lane.
+func (e *explainer) isHeld(j rawqueue.Job) (bool, error) {
+	if j.Schedule == "" || j.Lane() != "" || j.State() != rawqueue.IsWaiting {
+		return false, nil
+	}
+	p, _, err := e.queue.DueRun(e.reader, j.Schedule, e.now)
+	return err == nil && p.IsHeld(j, e.now), err
 }
 
 // span words a time that has passed, in whole seconds.

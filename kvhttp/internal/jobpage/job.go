@@ -18,6 +18,7 @@ type job struct {
 	rawqueue.Job
 	Address address
 	Attempt attempt // if it runs
+	IsHeld  bool    // it is a run that will not start, because its schedule is held
 }
 
 // Event returns the word for Time.
@@ -70,7 +71,8 @@ func rowOf(a address, j rawqueue.Job, hit rawqueue.Hit) row {
 // jobView is the page of one job.
 type jobView struct {
 	job
-	Holdup string    // why it does not start, if it waits
+	Holdup string // why it does not start, if it waits
+	IsDue  bool
 	Series *schedule // nil unless it belongs to one that the store still has
 	IsRun  bool      // it is the present run of Series, which goes on
 	Twin   string    // the ID of the job into which a retry would merge it
@@ -93,7 +95,11 @@ func readJob(ctx context.Context, n *kv.Node, a address, id string) (*jobView, e
 		return nil, err
 	}
 	if j.State() == rawqueue.IsWaiting {
+		v.IsDue = !j.Due().After(e.now)
 		v.Holdup, err = e.holdup(j)
+		if err == nil && v.Holdup == "" {
+			v.Holdup, err = e.holdupByLane(j)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -112,7 +118,7 @@ func (v *jobView) readSeries(e *explainer) error {
 	}
 	v.Series, v.IsRun = &s, s.Job == v.ID() && !s.IsOff && !s.Stopped
 	if s.Job == v.ID() && s.IsOff {
-		v.Holdup = "its schedule is held"
+		v.Holdup, v.IsHeld = "its schedule is held", true
 	}
 	return nil
 }

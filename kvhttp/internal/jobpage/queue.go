@@ -16,14 +16,47 @@ import (
 // It leaves room to answer within a second.
 const viewTime = 600 * time.Millisecond
 
+// queueState has the figures of a queue. Its Consumers are only those whose process answers.
+type queueState struct {
+	admin.QueueReport
+	Silent int // the other consumers, whose leases have not expired yet
+}
+
+func (q *queueState) discount(silent int) {
+	q.Silent = silent
+	q.Consumers = max(q.Consumers-silent, 0)
+}
+
+func readQueues(ctx context.Context, n *kv.Node) ([]queueState, error) {
+	reports, err := data.Queues(ctx, n)
+	if err != nil {
+		return nil, err
+	}
+	processes := rawqueue.NewProcesses(n)
+	all := make([]queueState, len(reports))
+	for i, report := range reports {
+		all[i].QueueReport = report
+		if report.Consumers == 0 {
+			continue
+		}
+		silent, err := processes.SilentConsumers(ctx, rawqueue.Named(report.Name))
+		if err != nil {
+			return nil, err
+		}
+		all[i].discount(silent)
+	}
+	return all, nil
+}
+
 // queueView shows the jobs of an address.
 type queueView struct {
 	Address address
 	Asked   address // as the request has it, without a state that the page has chosen
 	Scope   address // what a search keeps: the lane, and a state or an error that was chosen
-	admin.QueueReport
-	Cards   map[string]number // by the tab; in the address's lane
-	KeptFor time.Duration     // 0 if that is not known
+	queueState
+	Condition condition         // of the address's lane, or else of the queue
+	Cards     map[string]number // by the tab; in the address's lane
+	KeptFor   time.Duration     // 0 if that is not known
 
 	extent
 	Count, Exact number
@@ -52,6 +85,10 @@ func readQueue(ctx context.Context, n *kv.Node, a address) (v *queueView, err er
 	if err != nil {
 		return nil, err
 	}
+	v.discount(e.silent)
+	if err := v.readCondition(ctx, n); err != nil {
+		return nil, err
+	}
 	v.Schedules, err = e.readSchedules(a.Home(a.LaneName).WithText(a.Text), fewSchedules)
 	if err != nil {
 		return nil, err
@@ -65,7 +102,43 @@ func readQueue(ctx context.Context, n *kv.Node, a address) (v *queueView, err er
 		return nil, err
 	}
 	v.show(s)
-	return v, e.markAttempts(v.Rows)
+	if err := v.countLanes(ctx, n); err != nil {
+		return nil, err
+	}
+	return v, e.markRows(v.Rows)
+}
+
+// readCondition judges a lane by its own jobs. It takes only the pause and the consumers from the
+// queue.
+func (v *queueView) readCondition(ctx context.Context, n *kv.Node) error {
+	if v.Address.LaneName == "" {
+		v.Condition = conditionOf(v.QueueReport)
+		return nil
+	}
+	s, err := v.Address.selection().LaneStats(ctx, n)
+	if err != nil {
+		return err
+	}
+	v.Condition = conditionOf(admin.QueueReport{Paused: v.Paused, Consumers: v.Consumers,
+		Due: s.Due, Scheduled: v.Cards["waiting"].N - s.Due, Running: v.Cards["running"].N,
+		Failing: v.Cards["failing"].N, Dead: v.Cards["dead"].N, Overdue: s.Overdue,
+		Incompatible: s.Incompatible})
+	return nil
+}
+
+// countLanes counts the lanes of a card by their keys, if the walk has not read all its jobs. The
+// walk reads lane after lane, so it may have missed the largest.
+func (v *queueView) countLanes(ctx context.Context, n *kv.Node) error {
+	a := v.Address
+	if v.Next == "" || a.LaneName != "" || !a.isCard() {
+		return nil
+	}
+	counts, more, err := a.selection().CountLanes(ctx, n)
+	if err != nil {
+		return err
+	}
+	v.Lanes = laneCounts(counts).list(a, maxLanes, more)
+	return nil
 }
 
 func (v *queueView) readCards(ctx context.Context, n *kv.Node) error {
@@ -219,6 +292,8 @@ func conditionOf(q admin.QueueReport) condition {
 		return condition{"watch", "Failing jobs"}
 	case q.Dead > 0:
 		return condition{"watch", "Dead jobs"}
+	case q.Incompatible > 0:
+		return condition{"watch", "Unknown fields"}
 	case q.Consumers == 0 && q.Scheduled > 0:
 		return condition{"watch", "No consumer"}
 	case q.HeldSchedules > 0:

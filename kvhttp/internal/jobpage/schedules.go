@@ -2,6 +2,7 @@ package jobpage
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/hessonite/kv/internal/rawqueue"
@@ -31,7 +32,14 @@ type schedule struct {
 }
 
 // The ranks of periodic jobs in a list.
-const exactRank, exactStoppedRank, partialRank, partialStoppedRank, ranks = 0, 1, 2, 3, 4
+const (
+	heldRank = iota
+	exactRank
+	exactStoppedRank
+	partialRank
+	partialStoppedRank
+	ranks
+)
 
 func rankOf(p rawqueue.Series, m rawqueue.Match) int {
 	switch {
@@ -46,13 +54,19 @@ func rankOf(p rawqueue.Series, m rawqueue.Match) int {
 }
 
 // readSchedules returns a page of the periodic jobs that have the lane and the text of an address.
-// Exact matches come first, and within each kind of match the stopped ones come last.
+// Exact matches come first, and among them the held ones. Within each kind of match the stopped
+// ones come last.
 func (e *explainer) readSchedules(a address, pageSize int) (scheduleList, error) {
 	l := scheduleList{Address: a.Home(a.LaneName).WithText(a.Text).OnPage(a.Page), Paused: e.Paused}
 	selection, end := a.selection(), (a.Page+1)*pageSize
 	var first [ranks][]rawqueue.SeriesName // of each rank, up to the end of the page
 	var counts [ranks]int
-	found := 0
+	held, err := e.heldSchedules(a)
+	if err != nil {
+		return l, err
+	}
+	first[heldRank], counts[heldRank] = held, len(held)
+	found := len(held)
 	for p, err := range selection.SchedulesAndStopped(e.reader) {
 		if err != nil {
 			return l, err
@@ -62,7 +76,7 @@ func (e *explainer) readSchedules(a address, pageSize int) (scheduleList, error)
 			break
 		}
 		m := selection.MatchSeries(p)
-		if m == rawqueue.NoMatch {
+		if m == rawqueue.NoMatch || slices.Contains(held, p.Name) {
 			continue
 		}
 		rank := rankOf(p, m)
@@ -79,10 +93,35 @@ func (e *explainer) readSchedules(a address, pageSize int) (scheduleList, error)
 		if err != nil {
 			return l, err
 		}
-		s.Partial = i >= counts[exactRank]+counts[exactStoppedRank]
+		s.Partial = i >= counts[heldRank]+counts[exactRank]+counts[exactStoppedRank]
 		l.List = append(l.List, s)
 	}
 	return l, nil
+}
+
+// heldSchedules returns the held schedules that match an address exactly. It finds them by their
+// declarations, because a scan of all schedules may stop before it reaches them.
+func (e *explainer) heldSchedules(a address) (held []rawqueue.SeriesName, _ error) {
+	if a.LaneName != "" {
+		return nil, nil
+	}
+	declared, err := e.queue.Declarations(e.reader)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(declared)) {
+		if !declared[name].IsHeld(e.now) {
+			continue
+		}
+		p, run, err := e.queue.DueRun(e.reader, name, e.now)
+		if err != nil {
+			return nil, err
+		}
+		if p.IsHeld(run, e.now) && a.selection().MatchSeries(p) == rawqueue.ExactMatch {
+			held = append(held, name)
+		}
+	}
+	return held, nil
 }
 
 // readSchedule reads a periodic job anew, with its declaration. It looks at the run only if its

@@ -174,7 +174,9 @@ type laneShare struct {
 }
 
 // Counted returns one of the list's counts, which is a lower bound if not all jobs were read.
-func (l laneList) Counted(n int) number { return number{N: n, AtLeast: l.cut} }
+func (l laneList) Counted(n int) number {
+	return number{N: n, AtLeast: l.cut || capped(n).AtLeast}
+}
 
 // More counts the lanes that are not among the largest.
 func (l laneList) More() int { return l.Count - len(l.Largest) }

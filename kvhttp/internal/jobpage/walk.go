@@ -1,6 +1,7 @@
 package jobpage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -26,17 +27,63 @@ type extent struct {
 	Oldest time.Time // the earliest end among the finished jobs that it has read
 }
 
+// finishedTime is how long a search reads finished jobs, if the others have taken all its time.
+const finishedTime = viewTime / 3
+
 // walk calls visit once for each job of an address, until that returns false or the time is up.
 func walk(
 	ctx context.Context, n *kv.Node, a address, until time.Time,
 	visit func(rawqueue.Job, rawqueue.Match) bool,
-) (e extent, _ error) {
+) (extent, error) {
+	w := walker{selection: a.selection(), seen: map[string]bool{}, visit: visit}
+	r := n.Reader(ctx)
+	if id := strings.TrimSpace(a.Text); id != "" {
+		j, err := a.queue().Get(r, id)
+		if !errors.Is(err, kv.ErrNotFound) {
+			only := func(yield func(rawqueue.Job, error) bool) { yield(j, err) }
+			return w.read(source{jobs: only, least: 1}, until)
+		}
+	}
+	if a.Tab() == rawqueue.TabAll {
+		return w.readBoth(r, a, until)
+	}
 	from, err := candidates(ctx, n, a)
 	if err != nil {
-		return e, err
+		return extent{}, err
 	}
-	s := a.selection()
-	seen := map[string]bool{} // a job that moves meanwhile may come twice
+	return w.read(from, until)
+}
+
+// walker is one walk, which may read several sources.
+type walker struct {
+	selection rawqueue.Selection
+	seen      map[string]bool // a job that moves meanwhile may come twice
+	visit     func(rawqueue.Job, rawqueue.Match) bool
+}
+
+// readBoth reads some of the unfinished jobs and some of the finished ones, so that a backlog of
+// either kind does not hide the other. Its cursor has one for each kind, with a blank between them.
+// That of the finished jobs is first, because only the other may contain a blank.
+func (w walker) readBoth(r kv.Reader, a address, until time.Time) (extent, error) {
+	finishedFrom, unfinishedFrom, _ := strings.Cut(a.From, " ")
+	unfinished := a
+	unfinished.Finished = false
+	first, err := w.read(inKeyOrder(r, unfinished.selection(), unfinishedFrom), until)
+	if err != nil {
+		return extent{}, err
+	}
+	if least := time.Now().Add(finishedTime); least.After(until) {
+		until = least
+	}
+	e, err := w.read(inKeyOrder(r, w.selection, max(finishedFrom, rawqueue.FirstFinished)), until)
+	e.Read += first.Read
+	if first.Next != "" || e.Next != "" {
+		e.Next = cmp.Or(e.Next, rawqueue.LastCursor) + " " + cmp.Or(first.Next, rawqueue.LastCursor)
+	}
+	return e, err
+}
+
+func (w walker) read(from source, until time.Time) (e extent, _ error) {
 	size, more := 0, true
 	var last rawqueue.Job
 	for j, err := range from.jobs {
@@ -48,9 +95,9 @@ func walk(
 			e.Next = from.cursor(last)
 			break
 		}
-		if m := s.Match(j); m != rawqueue.NoMatch && !seen[j.ID()] {
-			seen[j.ID()] = true
-			more = visit(j, m)
+		if m := w.selection.Match(j); m != rawqueue.NoMatch && !w.seen[j.ID()] {
+			w.seen[j.ID()] = true
+			more = w.visit(j, m)
 		}
 		if j.State().IsFinished() && (e.Oldest.IsZero() || j.Finished.Before(e.Oldest)) {
 			e.Oldest = j.Finished
@@ -71,13 +118,6 @@ type source struct {
 
 func candidates(ctx context.Context, n *kv.Node, a address) (source, error) {
 	r, s := n.Reader(ctx), a.selection()
-	if id := strings.TrimSpace(a.Text); id != "" {
-		j, err := a.queue().Get(r, id)
-		if !errors.Is(err, kv.ErrNotFound) {
-			only := func(yield func(rawqueue.Job, error) bool) { yield(j, err) }
-			return source{jobs: only, least: 1}, nil
-		}
-	}
 	// Each way has its own cursor: a queue key has a slash, and an ID has none.
 	byMarks := a.From != "" && !strings.Contains(a.From, "/")
 	if a.From == "" && a.Failing && !a.HasState(rawqueue.IsDead) {
@@ -96,6 +136,10 @@ func candidates(ctx context.Context, n *kv.Node, a address) (source, error) {
 	if byMarks {
 		return source{s.FailingCandidates(r, a.From), rawqueue.Job.ID, minMarks}, nil
 	}
+	return inKeyOrder(r, s, a.From), nil
+}
+
+func inKeyOrder(r kv.Reader, s rawqueue.Selection, after string) source {
 	queueKey := func(j rawqueue.Job) string { return j.QueueKey }
-	return source{s.Candidates(r, a.From), queueKey, minRead}, nil
+	return source{s.Candidates(r, after), queueKey, minRead}
 }

@@ -26,6 +26,7 @@ type serviceCards struct {
 	Tables     folded[tableRow]
 	Estimated  bool // a figure of a table is
 	Queues     folded[queueRow]
+	Plain      string // the plain keys beside these, or ""
 	Migrations folded[report.Migration]
 	Disks      folded[diskRow]
 }
@@ -36,9 +37,18 @@ func makeCards(s Service) serviceCards {
 		Tables:     foldAt(5, tableRows(s.Figures.Tables)),
 		Estimated:  slices.ContainsFunc(s.Figures.Tables, isEstimated),
 		Queues:     foldAt(5, queueRows(s.Figures.Queues, s.Queues)),
+		Plain:      plainText(s.Figures.Plain),
 		Migrations: foldAt(3, migrationRows(s.Report.Migrations)),
 		Disks:      foldAt(3, diskRows(s.Report.Nodes)),
 	}
+}
+
+func plainText(p census.Plain) string {
+	if p.Keys == 0 {
+		return ""
+	}
+	return admin.Figure(words.Count(int(p.Keys), "key"), false, p.Capped) + ", with " +
+		admin.Figure(words.Bytes(p.Bytes), p.Estimated, p.Capped)
 }
 
 type tableRow struct {

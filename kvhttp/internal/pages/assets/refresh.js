@@ -3,7 +3,7 @@
   const lost = document.getElementById("lost"), pause = document.getElementById("pause");
   const body = document.body;
   const oldAfter = 8000, giveUpAfter = 15000, hiddenEvery = 10000;
-  let since = Date.now(), asked = since, failed = 0;
+  let since = Date.now(), asked = since, failed = 0, hasMoved = false;
 
   // A command that the reader has selected must not turn into another one before it is copied.
   const alike = (a, b) => a.nodeName === b.nodeName && a.id === b.id &&
@@ -44,23 +44,41 @@
     patch(document.querySelector("main"), next.querySelector("main"));
     since = Date.now();
     failed = 0;
+    hasMoved = false;
     lost.hidden = true;
     delete body.dataset.lost;
   }
 
   // The text names a moment and stays as it is, so that a screen reader says it once.
   function warn(isRefused) {
-    if (!lost.hidden) { return; }
+    if (!lost.hidden && !hasMoved) { return; }
+    hasMoved = false;
     lost.hidden = false;
     lost.textContent = "No answer since " + new Date(since).toISOString().slice(11, 19) +
       " UTC. What you see is old: " + (isRefused ? "the host is not ready, or is stopping." :
       "the process may have ended, or the network is cut.");
     const others = Array.from(document.querySelectorAll("#others a"), a => a.cloneNode(true));
     if (others.length > 0) { lost.append(" Ask another host:", ...others); }
-    // The old verdict must not stand as if it were true now.
-    document.title = document.title.replace(/^[^:]*/, "No answer");
-    document.querySelector(".pill").textContent = "No answer";
-    document.querySelector("h1").textContent = "This host does not answer.";
+    retract("No answer", "This host does not answer.");
+  }
+
+  // The host answers, but no longer runs the node that the address names.
+  function tellMove() {
+    if (hasMoved) { return; }
+    hasMoved = true;
+    const link = document.createElement("a");
+    link.href = location.origin + location.pathname;
+    link.textContent = "Open the page of the host";
+    lost.hidden = false;
+    lost.replaceChildren("What you see is old. The copy may have moved to another host.", link);
+    retract("Not here", "This host no longer runs this copy.");
+  }
+
+  // The old verdict must not stand as if it were true now.
+  function retract(verdict, headline) {
+    document.title = document.title.replace(/^[^:]*/, verdict);
+    document.querySelector(".pill").textContent = verdict;
+    document.querySelector("h1").textContent = headline;
     document.querySelector(".safety")?.remove();
     body.dataset.lost = "";
   }
@@ -77,7 +95,11 @@
       const answer = await fetch(location.origin + location.pathname + location.search,
         {cache: "no-store", signal: AbortSignal.timeout(giveUpAfter)});
       isRefused = answer.status === 503;
-      show(new DOMParser().parseFromString(await answer.text(), "text/html"));
+      if (answer.status === 404 && new URLSearchParams(location.search).has("node")) {
+        tellMove();
+      } else {
+        show(new DOMParser().parseFromString(await answer.text(), "text/html"));
+      }
     } catch {
       if (++failed >= 2) { warn(isRefused); }
     }
