@@ -231,7 +231,7 @@ func (c *consumer) beginSession(ctx context.Context) {
 	// After ctx has ended, the lease is still needed until the last job has returned.
 	leasing, end := context.WithCancel(context.WithoutCancel(ctx))
 	s := newSession(c.tries, rawqueue.Capacity{Workers: c.workers, PerLane: c.options.PerLane,
-		Type: rawqueue.TypeID(c.valueType)})
+		Type: rawqueue.TypeID(c.valueType), Process: rawqueue.ProcessOf(c.node)})
 	c.session, c.endLease = s, end
 	c.tasks.Go(func() {
 		c.keepLease(leasing, s)

@@ -95,7 +95,8 @@ func TestJobsOfARealHostThroughARenamingAndARollback(t *testing.T) {
 	h.end(syscall.SIGTERM)
 	h.Schedule = "invoices"
 	h.start()
-	o.awaits(s, list, `billing .*none: the schedule is held.* invoices .*has skipped its periods`)
+	o.awaits(s, list, `billing .*none: the schedule is held.* invoices .*Skipped .*: no running `+
+		`process declared the schedule`)
 	review(t, o.tab, "jobs-periodic-held")
 
 	o.awaits(s, queue+"&tab=running", `"hang" running began`)

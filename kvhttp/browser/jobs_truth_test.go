@@ -207,6 +207,59 @@ func TestAHeldScheduleStandsOutAmongHundreds(t *testing.T) {
 	reads(t, pages["run"], "", "its schedule is held", `!(?i)due in`)
 }
 
+// everyMinute starts a node at a whole minute, with a schedule whose runs f handles.
+func everyMinute(t *testing.T, f func(*kvqueue.Job[string]) error) *kv.Node {
+	n, _ := standalone(t, "n1")
+	must(t, chores.Repeat(t.Context(), n, "bill", kvqueue.Schedule{Every: time.Minute}, ""))
+	n.Go(func(ctx context.Context) {
+		_ = chores.Work(ctx, n, 1, func(_ context.Context, j *kvqueue.Job[string]) error { return f(j) })
+	})
+	return n
+}
+
+func TestTheDashboardKeepsEachSkippedPeriod(t *testing.T) {
+	var page still
+	synctest.Test(t, func(t *testing.T) {
+		n := everyMinute(t, func(j *kvqueue.Job[string]) error {
+			if j.Period.Minute() == 1 {
+				<-time.After(70 * time.Second)
+			}
+			return nil
+		})
+		synctest.Sleep(3*time.Minute + 30*time.Second)
+		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error { chores.Pause(tx); return nil }))
+		synctest.Sleep(3 * time.Minute)
+		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error { chores.Resume(tx); return nil }))
+		synctest.Sleep(2 * time.Minute)
+		page = record(dashboard(n), "/?queue=chores&periodic=all")
+	})
+	reads(t, page, "jobs-periodic-skipped",
+		"Skipped 2000-01-01 00:02:00 UTC: an earlier run was still running",
+		"Skipped 2000-01-01 00:05:00 UTC to 2000-01-01 00:06:00 UTC: the queue was paused")
+}
+
+func TestTheRetryOfAnOldRunHidesNoDeath(t *testing.T) {
+	var retried, later still
+	synctest.Test(t, func(t *testing.T) {
+		n := everyMinute(t, func(*kvqueue.Job[string]) error {
+			if now := time.Now(); now.Minute() < 3 && now.Second() == 0 {
+				return kvqueue.Permanent(errors.New("550 gone"))
+			}
+			return nil
+		})
+		synctest.Sleep(130 * time.Second)
+		dead, err := kv.Collect(chores.Dead(n.Reader(t.Context()), ""))
+		must(t, err)
+		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error { return chores.Retry(tx, dead[0].ID) }))
+		synctest.Sleep(10 * time.Second)
+		retried = record(dashboard(n), "/?queue=chores&periodic=all")
+		synctest.Sleep(50 * time.Second)
+		later = record(dashboard(n), "/?queue=chores&periodic=all")
+	})
+	reads(t, retried, "", "died 20 s ago")
+	reads(t, later, "", "done 10 s ago", "The run of 2000-01-01 00:02:00 UTC is still dead")
+}
+
 func TestTheDashboardAfterHostsHaveDied(t *testing.T) {
 	pages := map[string]still{}
 	kvtest.Bubble(t, func(t *testing.T) {
