@@ -124,8 +124,9 @@ func TestAnEmptiedHostThatRunsIsNotCalledDown(t *testing.T) {
 		synctest.Sleep(10 * time.Second)
 		page = record(status, "/cluster")
 	})
-	reads(t, page, "cluster-emptied-spread", `because n2 is down, and n1 is emptied\.`,
-		"although n1 is running", "!n1 and n2 are down")
+	tab := reads(t, page, "cluster-emptied-spread", `because n2 is down, and n1 is emptied\.`,
+		"!n1 and n2 are down")
+	holds(t, tab, `$("main").textContent.includes("although n1 is running")`) // behind a fold
 }
 
 func TestThePageOfACopyThatHasMovedSaysSo(t *testing.T) {
