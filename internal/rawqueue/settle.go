@@ -23,8 +23,8 @@ const (
 	Lost                 // counts against MaxLosses
 	Released             // by an orderly stop, or before it began; counts against nothing
 	Snoozed              // the job waits for Pause; counts against nothing
-	Deferred             // the store is full or overloaded: the job waits for Pause, and stays as it is
-	Incompatible         // the job has fields that no consumer knows: it waits for Pause, and is marked
+	Deferred             // the store is full or overloaded: the job waits for Pause, unchanged
+	Incompatible         // no consumer knows a field: the job waits for Pause, and is marked
 )
 
 // MaxLosses is how many lost leases in a row kill a job. The job itself may be what ends its hosts.

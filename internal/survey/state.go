@@ -74,7 +74,7 @@ type Node struct {
 	// Writes, but refuses them while DiskFull is set or Lacks is not 0.
 	Reads, Writes cluster.SlotSet
 	Lacks         int             // members in sync that MinInSync requires, and that are missing
-	Need          int             `json:",omitempty"` // members in sync that a write needs; 0 from v0.9
+	Need          int             `json:",omitempty"` // what MinInSync requires; 0 from v0.9
 	GivenAway     cluster.SlotSet // see kv.Status
 	Replicas      []Replica
 	Linked        bool  // to its primary

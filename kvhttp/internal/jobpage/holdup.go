@@ -22,7 +22,7 @@ type explainer struct {
 	reader kv.Reader
 	now    time.Time
 	rawqueue.Intake
-	silent int                            // consumers whose process does not answer, and which Intake leaves out
+	silent int                            // consumers that do not answer; not in Intake
 	usage  func() (rawqueue.Usage, error) // read when a job first needs it
 }
 
