@@ -27,17 +27,21 @@ func TestTheRecordsOfSchedules(t *testing.T) {
 		}))
 		d.kvctl("jobs pause bills", 0)
 		n.Go(func(ctx context.Context) {
-			_ = q.Work(ctx, n, 1, func(context.Context, *kvqueue.Job[string]) error {
+			_ = q.Work(ctx, n, 1, func(_ context.Context, j *kvqueue.Job[string]) error {
+				if j.Period.Minute() < 4 {
+					return nil
+				}
 				return kvqueue.Permanent(errors.New("no"))
 			})
 		})
 		synctest.Sleep(190 * time.Second)
 		d.kvctl("jobs resume bills", 0)
-		synctest.Sleep(time.Second)
+		synctest.Sleep(time.Minute)
 		d.kvctl("jobs schedules", 0, "bills usage - every 1m0s", "bills rent acme @yearly in UTC",
-			"next 2000-01-01T00:04:00.000Z", "last run 2000-01-01T00:01:00.000Z: dead", "last dead",
+			"next 2000-01-01T00:05:00.000Z", "last run 2000-01-01T00:04:00.000Z: dead", "last dead",
 			"skipped 2000-01-01T00:02:00.000Z to 2000-01-01T00:03:00.000Z: the queue was paused")
-		if out := d.kvctl("jobs schedules -lane acme bills", 0, "rent"); strings.Contains(out, "usage") {
+		out := d.kvctl("jobs schedules -lane acme bills", 0, "rent")
+		if strings.Contains(out, "usage") {
 			t.Errorf("got a schedule outside the lane: %s", out)
 		}
 	})
