@@ -41,6 +41,7 @@ func (m moments) TryHere(in hook.Scope, f func(Reader)) (done bool) {
 func (m moments) TryTransaction(in hook.Scope, f func(Reader)) (done bool, err error) {
 	n := m.r.n
 	ctx, t := n.traced(m.r.ctx, "Scan", nil)
+	defer t.disarm()
 	done, err = n.n.Transactions.Try(ctx, in.ReadsOnce,
 		func(run *txn.Tx) { f(new(ReadTx).bind(n, run, t)) })
 	if !done {

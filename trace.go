@@ -189,12 +189,21 @@ func (t *tracing) endTraced(err error) {
 	}
 }
 
-// report calls the hook. err is as the caller gets it.
-func (t *tracing) report(err error) {
-	if t.alarm != nil && !t.alarm.Stop() {
+// disarm keeps the call from being reported as still running. Defer it where a call may return
+// without end, or runs a function that may panic.
+func (t *tracing) disarm() {
+	if t == nil || t.alarm == nil {
+		return
+	}
+	if !t.alarm.Stop() {
 		<-t.alarmed
 	}
 	t.alarm = nil
+}
+
+// report calls the hook. err is as the caller gets it.
+func (t *tracing) report(err error) {
+	t.disarm()
 	c := t.soFar(t.waits.List())
 	c.Runs = t.call.Runs
 	c.tracer = t.node.trace

@@ -221,6 +221,36 @@ func TestSlowLogShowsAFirstCallThatHangs(t *testing.T) {
 	})
 }
 
+func TestSlowLogDoesNotTakeACallThatHasPanickedForRunning(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
+		var out lockedBuffer
+		log := kv.SlowLog(slog.New(slog.NewTextHandler(&out, nil)), kv.SlowLogOptions{})
+		n, err := kv.Open(t.Context(), kv.Options{Trace: log})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer n.Close()
+		ctx, key := t.Context(), []byte("k")
+		if err := n.Set(ctx, key, nil); err != nil {
+			t.Fatal(err)
+		}
+		for _, call := range []func(){
+			func() { _, _ = n.Update(ctx, key, func(kv.Item, *kv.Batch) error { panic(1) }) },
+			func() { _ = n.Snapshot(ctx, key, func(*kv.ReadTx) error { panic(1) }) },
+			func() { n.Scan(ctx, key)(func(kv.Item, error) bool { panic(1) }) },
+		} {
+			func() {
+				defer func() { _ = recover() }()
+				call()
+			}()
+		}
+		synctest.Sleep(time.Minute)
+		if out.String() != "" {
+			t.Error(&out)
+		}
+	})
+}
+
 func TestSlowLogSaysWhatACallIsWaitingFor(t *testing.T) {
 	kvtest.Bubble(t, func(t *testing.T) {
 		var out lockedBuffer
