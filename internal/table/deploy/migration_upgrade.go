@@ -54,7 +54,7 @@ func (s *startup) adoptMigrations(tx *kv.Tx, isStarting bool) (format.Migrations
 // release has set no markers, and has dropped those of the records that it wrote. The roster still
 // shows what its last process has named.
 func (s *startup) outdateAfterV09(tx *kv.Tx, all *format.Migrations) error {
-	if !hasMarkers(s.n) || !format.SiteOf(s.n).IsAlone() {
+	if !hasMarkers(s.n) || !format.SiteOf(s.n).IsSingle() {
 		return nil
 	}
 	stored, running, err := s.Keys.ReadMigrationsAndRoster(tx)

@@ -8,10 +8,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/hook"
-	"github.com/hessonite/kv/internal/survey"
 )
 
 // This file says whether a migration may run, and in which state it is. The state follows from
@@ -72,31 +70,6 @@ type Wait struct {
 	For       string
 	Hosts     []string // that run such a program; sorted
 	Migration string   // the earlier one, as TABLE/NAME
-}
-
-// Site is a node on which migrations are run or looked at.
-type Site struct {
-	node *kv.Node
-	ID   string
-}
-
-// SiteOf returns the Site of a node.
-func SiteOf(n *kv.Node) Site { return Site{n, n.Status().ID} }
-
-// IsAlone reports whether no other process can reach the store.
-func (s Site) IsAlone() bool {
-	info, listed := hook.NodeOf(s.node).View().Nodes[cluster.NodeID(s.ID)]
-	return listed && (info.Addr == "" || info.Addr == survey.LoneAddr)
-}
-
-// Running returns the programs of a roster that may be running. A lone host need not wait until
-// others have fallen silent, such as those of the cluster whose backup it has restored.
-func (s Site) Running(r Roster) []Program {
-	if !s.IsAlone() {
-		return r.Programs
-	}
-	return slices.DeleteFunc(slices.Clone(r.Programs),
-		func(p Program) bool { return !slices.Contains(p.Nodes, s.ID) })
 }
 
 // Obstacle returns what keeps a migration from its next batch.

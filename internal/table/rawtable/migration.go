@@ -203,7 +203,7 @@ func (c MigrationCommand) readRoster(tx *kv.Tx) (format.Roster, error) {
 // names the same migrations and writes nothing, so that it holds nothing up.
 func (c MigrationCommand) askForSignOfLife(tx *kv.Tx) error {
 	roster, err := c.readRoster(tx)
-	if err != nil || len(roster.Programs) != 1 || format.SiteOf(c.Node).IsAlone() {
+	if err != nil || len(roster.Programs) != 1 || format.SiteOf(c.Node).IsSingle() {
 		return err
 	}
 	alone := &roster.Programs[0]

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -60,6 +61,105 @@ func rosterOf(t *testing.T, h *kvhost.Host) format.Roster {
 	_, roster, err := layout.ReadMigrationsAndRoster(h.Node().Reader(t.Context(), kv.Linearizable()))
 	must(t, err)
 	return roster
+}
+
+// awaited returns the nodes for which the table's one migration waits, as the status shows them.
+func awaited(t *testing.T, h *kvhost.Host) string {
+	t.Helper()
+	states, err := format.SiteOf(h.Node()).States(t.Context(), layout)
+	must(t, err)
+	if len(states) != 1 {
+		t.Fatalf("the migrations are %+v, want one", states)
+	}
+	return strings.Join(states[0].Wait.Hosts, ",")
+}
+
+func isDone(t *testing.T, h *kvhost.Host, migration *kvtable.Migration) bool {
+	t.Helper()
+	done, err := migration.Done(h.Node().Reader(t.Context()))
+	must(t, err)
+	return done
+}
+
+func TestAMigrationWaitsForAnAttachedProcessUntilThatIsKilled(t *testing.T) {
+	testkit.RealTime(t)
+	m := newMachine(t)
+	old := newUsers()
+	service := m.start(old)
+	put(t, service, old, user{ID: 1})
+	tool := m.runReady(m.command("attach"))
+	must(t, service.Close())
+
+	users, fillPlan := withFillPlan()
+	service = m.start(users)
+	if nodes := awaited(t, service); !strings.HasPrefix(nodes, "attached-") {
+		t.Fatalf("the migration waits for %q, want the attached process", nodes)
+	}
+	if isDone(t, service, fillPlan) || get(t, service, users, 1).Plan != "" {
+		t.Fatal("the migration has run beside a program that does not name it")
+	}
+	tool.kill()
+	if nodes := awaited(t, service); nodes != "" {
+		t.Fatalf("the migration still waits for %q", nodes)
+	}
+	await(t, "the migration is done", func() bool { return isDone(t, service, fillPlan) })
+	must(t, service.Close())
+	m.hasNoSocketFolder()
+}
+
+func TestTheMigrationOfAnAttachedProcessWaitsForTheService(t *testing.T) {
+	testkit.RealTime(t)
+	m := newMachine(t)
+	old := newUsers()
+	put(t, m.start(old), old, user{ID: 1})
+	users, _ := withFillPlan()
+	if nodes := awaited(t, m.attach(users)); nodes != "n1" {
+		t.Fatalf("the migration waits for %q, want the service", nodes)
+	}
+}
+
+func TestAShorterExpiryWaitsForAnAttachedProcess(t *testing.T) {
+	testkit.RealTime(t)
+	m := newMachine(t)
+	now := time.Now().Truncate(time.Second)
+	late, early := now.Add(30*day), now.Add(10*day)
+	old := expiringAt(late, 0)
+	service := m.start(old)
+	put(t, service, old, user{ID: 1})
+	tool := m.attach(old)
+	must(t, service.Close())
+
+	service = m.start(expiringAt(early, 1))
+	if nodes := awaited(t, service); nodes != tool.Node().Status().ID {
+		t.Fatalf("Expires.1 waits for %q, want the attached process", nodes)
+	}
+	must(t, tool.Close())
+	await(t, "the expiry is shorter", func() bool { return expiryOf(t, service, 1).Equal(early) })
+}
+
+// The attached process answers at its next look at the roster, which takes up to 15 s.
+func TestAChangedIndexIsRefusedBesideAnAttachedProcess(t *testing.T) {
+	testkit.RealTime(t)
+	t.Parallel()
+	m := newMachine(t)
+	old, _ := withNameIndex(strings.ToUpper)
+	service := m.start(old)
+	put(t, service, old, user{ID: 1, Name: "Ann"})
+	tool := m.attach(old)
+	must(t, service.Close())
+
+	users, byName := withNameIndex(strings.ToLower)
+	m.refuses(kvhost.Start, kvtable.ErrSchema, tool.Node().Status().ID, users)
+	must(t, tool.Close())
+	service = m.start(users)
+	found, err := byName.Count(service.Node().Reader(t.Context()),
+		kvtable.Query{Prefix: kvtable.K("ann")})
+	if found != 1 || err != nil {
+		t.Errorf("the index finds %d records: %v", found, err)
+	}
+	if waits := strings.Count(m.log.String(), "the start waits"); waits != 1 {
+		t.Errorf("%d starts have waited, want only the one beside the attached process", waits)
+	}
 }
 
 func TestAScheduleRunsWhileAnAttachedProcessDeclaresIt(t *testing.T) {
