@@ -177,6 +177,20 @@ func TestOpenVerifiesTheInputsOfTheLastCompaction(t *testing.T) {
 	})
 }
 
+func TestADeclinedRepairNotesAMergedTable(t *testing.T) {
+	testkit.Slow(t)
+	synctest.Test(t, func(t *testing.T) {
+		l := newLayered(t, beforePowerLoss(t))
+		_ = l.mergeDamage(t).Close() // it reports the fault
+		check(t, datadir.ClearTaint(unflushed{}, filepath.Dir(l.second)))
+		declined := errors.New("declined")
+		_, err := Repair(t.Context(), l.Dir, func(repair.Report) error { return declined })
+		if !errors.Is(err, declined) || !datadir.IsTainted(filepath.Dir(l.second)) {
+			t.Errorf("got %v, or the store is not tainted", err)
+		}
+	})
+}
+
 func TestOperatorAcceptsAMergedTable(t *testing.T) {
 	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {

@@ -3,6 +3,7 @@ package datadir
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -86,20 +87,52 @@ func MergedDamage(dir string, dk *pb.DataKey) (noted, unnoted []uint64, err erro
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, change := range changes {
-		for _, id := range change.Removed {
-			if slices.Contains(noted, id) || !HasTableFile(dir, id) {
-				continue
-			}
-			err := guard.Tables{Dir: dir, Key: dk}.Verify(id, guard.Keys{})
-			if errors.Is(err, storage.ErrDamaged) {
-				unnoted = append(unnoted, id)
-			} else if err != nil {
-				return nil, nil, err
-			}
+	removed, reusable := removedTables(changes)
+	for _, id := range removed {
+		if slices.Contains(noted, id) || !HasTableFile(dir, id) {
+			continue
+		}
+		err := guard.Tables{Dir: dir, Key: dk}.Verify(id, guard.Keys{})
+		if reusable[id] && guard.IsBadIndex(err) {
+			continue // it is a new table that the process had not finished
+		}
+		if errors.Is(err, storage.ErrDamaged) {
+			unnoted = append(unnoted, id)
+		} else if err != nil {
+			return nil, nil, err
 		}
 	}
 	return noted, unnoted, nil
+}
+
+// removedTables returns the tables that compactions have removed. After a start, Badger numbers new
+// tables from the highest ID that it still has. reusable has the IDs that it may thus have given to
+// another table.
+func removedTables(changes []guard.Change) (removed []uint64, reusable map[uint64]bool) {
+	var live []uint64 // sorted
+	isRemoved := map[uint64]bool{}
+	reusable = map[uint64]bool{}
+	for _, change := range changes {
+		for id := range change.Added {
+			i, _ := slices.BinarySearch(live, id)
+			live = slices.Insert(live, i, id)
+			delete(isRemoved, id)
+			delete(reusable, id)
+		}
+		for _, id := range change.Removed {
+			if i, found := slices.BinarySearch(live, id); found {
+				live = slices.Delete(live, i, i+1)
+			}
+			isRemoved[id] = true
+		}
+		if len(change.Added) > 0 {
+			continue // a new table has a higher ID than its inputs
+		}
+		for id := range isRemoved {
+			reusable[id] = reusable[id] || len(live) == 0 || id > live[len(live)-1]
+		}
+	}
+	return slices.Sorted(maps.Keys(isRemoved)), reusable
 }
 
 // HasTableFile reports whether the file of a table may still have its content. Badger empties and

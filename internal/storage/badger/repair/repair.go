@@ -57,8 +57,9 @@ func refusal(format string, args ...any) error {
 		"backup into an empty one", storage.ErrDamaged, fmt.Sprintf(format, args...))
 }
 
-// NewPlan reads a database, and plans its repair. It corrects flipped bits, and changes nothing
-// else. If there is no safe repair, the error matches storage.ErrDamaged.
+// NewPlan reads a database, and plans its repair. It corrects flipped bits, notes damaged tables that
+// were merged, and changes nothing else. If there is no safe repair, the error matches
+// storage.ErrDamaged.
 func NewPlan(ctx context.Context, db Database) (*Plan, error) {
 	p := &Plan{Database: db, markers: map[uint64][][]byte{}}
 	if err := p.undoCompactions(); err != nil {

@@ -19,6 +19,12 @@ func (p *Plan) undoCompactions() error {
 	if err != nil {
 		return err
 	}
+	// The plan corrects flipped bits, after which nothing else would show what was merged.
+	for _, id := range unnoted {
+		if err := datadir.Taint(p.FS, p.Dir, id); err != nil {
+			return err
+		}
+	}
 	damaged := slices.Concat(noted, unnoted)
 	if len(damaged) == 0 && datadir.IsTainted(p.Dir) {
 		return refusal("an earlier release has merged a damaged table, and has not kept its file")
