@@ -13,14 +13,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ncruces/go-sqlite3"
+
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/kvqueue"
+	"github.com/hessonite/kv/kvtable"
 )
 
-// pageOfData splits docs/tasks/data.md where its section on ad hoc queries begins.
+// pageOfData splits docs/tasks/data.md where its section on other databases begins.
 func (d *desk) pageOfData() (commands, queries string) {
 	page := d.content("../../docs/tasks/data.md")
-	commands, queries, _ = strings.Cut(page, "\n## Ad hoc queries\n")
+	commands, queries, _ = strings.Cut(page, "\n## Other databases\n")
 	return commands, queries
 }
 
@@ -77,13 +81,17 @@ func (d *desk) shellPrints(script, want string) {
 	}
 }
 
-// The commands of docs/tasks/data.md run as they stand there. Those of its last script need other
-// stores, and have their own tests.
+// The commands of docs/tasks/data.md run as they stand there. Those that import from other stores
+// have their own tests.
 func TestThePageOfData(t *testing.T) {
 	d := newDesk(t)
 	commands, _ := d.pageOfData()
-	scripts := d.scriptsOf(commands, 13)
+	scripts := d.scriptsOf(commands, 18)
 	d.installKvctl()
+	d.askAndCorrect(scripts[:4])
+	d.moveInFromSQLite(scripts[14:])
+	scripts = scripts[4:]
+
 	n := d.serveToShell(kv.Options{})
 	users := d.staff(n, "users", "email")
 	d.put(n, users, person{"red", "ann", "ann@example.com", 0}, person{"red", "bob", "b", 0},
@@ -100,32 +108,85 @@ func TestThePageOfData(t *testing.T) {
 		return strings.Replace(script, "VERSION", it.Version.String(), 1)
 	}
 
+	d.Setenv("VISUAL", "sed -i /Age/s/0/31/")
 	found := d.shell(scripts[0] + strings.Replace(scripts[1], "watch", "watch -timeout 3s", 1))
-	if got := strings.Count(found, `"Email":"ann@example.com"`); got != 5 {
-		t.Errorf("the record was found %d times, want 5:\n%s", got, found)
+	if got := strings.Count(found, `"Email":"ann@example.com"`); got != 4 {
+		t.Errorf("the record was found %d times, want 4:\n%s", got, found)
 	}
 	d.shell(scripts[2])
 	d.shellPrints("cat logo.png", logo)
-	d.shell(scripts[3])
-	d.shellPrints("grep -c ,red, users.csv", "3\n")
-	d.Setenv("VISUAL", "sed -i s/example.com/example.net/")
+	d.shell(withVersion(scripts[3], "config/mail"))
 	d.shell(scripts[4])
-	d.shellPrints("kvctl count -contains example.net kvtable/users/r/", "1\n")
-	d.shell(withVersion(scripts[5], "kvtable/users/r/red#ann#"))
-	d.shell(withVersion(scripts[6], "config/mail"))
-	d.shell(scripts[7])
-	d.shell(scripts[8])
+	d.shell(scripts[5])
 	d.sound(n, users, 1)
-	d.shell(scripts[10])
+	d.shell(scripts[7])
 	d.shellPrints("zgrep -c session/1 sessions.jsonl.gz", "1\n")
 
 	n = d.serveToShell(kv.Options{})
 	users = d.staff(n, "users", "email")
-	d.shell(scripts[11])
+	d.shell(scripts[8])
 	d.sound(n, users, 1)
-	d.shellPrints("kvctl get config/mail; kvctl count -contains ann@example.org kvtable/users/r/",
+	d.shellPrints(`kvctl get config/mail; kvctl count -contains '"Age":31' kvtable/users/r/`,
 		"smtp.example.com\n1\n")
-	d.eraseJobs(n, scripts[9])
+	d.eraseJobs(n, scripts[6])
+}
+
+// agreeing runs a script whose statements each ask.
+func (d *desk) agreeing(script string) string {
+	d.Helper()
+	return d.shell("kvctl() { command kvctl \"$@\" <<<yes; }\n" + script)
+}
+
+// askAndCorrect runs the first scripts of the page, on a store whose clock is a day behind.
+func (d *desk) askAndCorrect(scripts []string) {
+	type post struct{ Team, ID, Author string }
+	var o kv.Options
+	private.Of(&o).Node.Wall = func() time.Time { return time.Now().Add(-25 * time.Hour) }
+	n := d.serveToShell(o)
+	users := d.staff(n, "users", "email")
+	posts := kvtable.New("posts", func(p post) kvtable.Key { return kvtable.K(p.Team, p.ID) })
+	kvtable.Refer(posts, "author", users.Table,
+		func(p post) kvtable.Key { return kvtable.K(p.Team, p.Author) }, kvtable.Cascade)
+	d.must(posts.Prepare(d.Context(), n))
+	d.put(n, users, person{"red", "ann", "ann@example.com", 0}, person{"red", "annie", "a", 0})
+	loadAll(d, n, posts, post{"red", "hello", "annie"})
+	d.archiveOneCut(n)
+	d.put(n, users, person{"red", "ann", "ann@wrong.example", 0})
+
+	found := d.agreeing(strings.Join(scripts, ""))
+	if !strings.Contains(found, "ann@wrong.example") || !strings.Contains(found, "ann@example.com") {
+		d.Errorf("the present or the past address is missing:\n%s", found)
+	}
+	d.shellPrints("grep -c red,2 teams.csv; kvctl record list users; kvctl record list posts", "1\n"+
+		"red ann\t"+`{"Team":"red","ID":"ann","Email":"ann@example.com","Age":31}`+"\n"+
+		"red hello\t"+`{"Team":"red","ID":"hello","Author":"ann"}`+"\n")
+}
+
+// moveInFromSQLite runs the scripts of that section.
+func (d *desk) moveInFromSQLite(scripts []string) {
+	type invoice struct {
+		Number      int64
+		Email, Note string
+		Paid        bool
+		Placed      time.Time
+	}
+	db, err := sqlite3.Open("app.db")
+	d.must(err)
+	d.must(errors.Join(db.Exec(`
+		CREATE TABLE invoices(id INTEGER PRIMARY KEY AUTOINCREMENT, email, paid, created, note);
+		INSERT INTO invoices VALUES (1, 'ann', 1, 86400, NULL), (7, 'bob', 0, 0, 'void');
+		DELETE FROM invoices WHERE id = 7;
+		CREATE TABLE counters AS SELECT 'invoices' AS name, 20 AS last`), db.Close()))
+	n := d.serveToShell(kv.Options{})
+	invoices := kvtable.New("invoices", func(i invoice) kvtable.Key { return kvtable.K(i.Number) })
+	kvtable.NewSequence("invoice_numbers", invoices)
+	d.must(invoices.Prepare(d.Context(), n))
+	const last = `kvctl sql -json "SELECT Last FROM invoice_numbers"`
+	d.agreeing(strings.Join(scripts[:3], ""))
+	d.shellPrints("kvctl record get invoices 1; "+last, `{"Number":1,"Email":"ann","Note":"",`+
+		`"Paid":true,"Placed":"1970-01-02T00:00:00Z"}`+"\n"+`{"Last":7}`+"\n")
+	d.agreeing(scripts[3])
+	d.shellPrints(last, `{"Last":20}`+"\n")
 }
 
 // eraseJobs runs the script on a done, a dead and a waiting job of Ann, and on those of Joann.

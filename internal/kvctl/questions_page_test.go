@@ -65,11 +65,24 @@ func (d *desk) startPostgres() {
 	d.Cleanup(func() { run("pg_ctl", "-D", "data", "-m", "immediate", "-w", "stop") })
 }
 
-// Each ad hoc query of docs/tasks/data.md runs as it stands there, with the real programs.
+// The help of export -records says that DuckDB and jq read its files.
+const (
+	duckDBScript = `kvctl export -records -backup archive -at "8h ago" -out night
+duckdb -csv -c "
+  SELECT u.Country, count(*) AS orders, sum(o.Cents) AS cents
+  FROM 'night/orders.jsonl' o JOIN 'night/users.jsonl' u USING (Tenant, Email)
+  WHERE o.Placed::TIMESTAMPTZ >= '2027-02-01 00:30:00Z'
+  GROUP BY ALL ORDER BY ALL"`
+	jqScript = `kvctl export -records -tenant acme -out acme
+jq -c 'select(.Email == "ann@acme.example") | {Placed, Note}' acme/orders.jsonl`
+)
+
+// Each recipe for other databases in docs/tasks/data.md runs as it stands there, with the real
+// programs.
 func TestThePageOfQuestions(t *testing.T) {
 	d := newDesk(t)
 	_, queries := d.pageOfData()
-	scripts := d.scriptsOf(queries, 5)
+	scripts := append([]string{duckDBScript, jqScript}, d.scriptsOf(queries, 3)...)
 	rowsOfExample := regexp.MustCompile("(?s)func rowsOf.*?\n}\n").
 		FindString(d.content("../../example_load_test.go"))
 	if rowsOfExample == "" || !strings.Contains(d.content("data_records_test.go"), rowsOfExample) {
@@ -133,14 +146,14 @@ func TestThePageOfQuestions(t *testing.T) {
 	d.shell("createdb -E LATIN1 -T template0 latin")
 	t.Setenv("PGDATABASE", "latin")
 	d.shell(`PGCLIENTENCODING=UTF8 psql -X -v ON_ERROR_STOP=1 \
-		-c 'CREATE TABLE users (key text, tenant text, email text,
+		-c 'CREATE TABLE users (tenant text, email text,
 			full_name text NOT NULL, country text)' \
 		-c '\copy users FROM users.csv (FORMAT csv, HEADER)'`)
 	d.shell(scripts[4])
 	loadsAs(d, n, d.customers(n, "moved"), "users.jsonl", users)
 }
 
-// askDuckDB compares the answers to the page's question, and to four more, with the model's.
+// askDuckDB compares the answers to the script's question, and to four more, with the model's.
 func (d *desk) askDuckDB(script string, orders []sale) {
 	counts, cents := map[string]int{}, map[string]*big.Int{"DE": {}, "NO": {}}
 	months, notes, tags, lines := map[string]int{}, map[string]int{}, map[string]int{}, int64(0)
