@@ -131,10 +131,10 @@ func TestThePageOfData(t *testing.T) {
 	d.eraseJobs(n, scripts[6])
 }
 
-// agreeing runs a script whose statements each ask.
+// agreeing runs a script whose statements each ask, and also about a gap in the archive.
 func (d *desk) agreeing(script string) string {
 	d.Helper()
-	return d.shell("kvctl() { command kvctl \"$@\" <<<yes; }\n" + script)
+	return d.shell("kvctl() { command kvctl \"$@\" <<<$'yes\\nyes'; }\n" + script)
 }
 
 // askAndCorrect runs the first scripts of the page, on a store whose clock is a day behind.
@@ -154,12 +154,12 @@ func (d *desk) askAndCorrect(scripts []string) {
 	d.put(n, users, person{"red", "ann", "ann@wrong.example", 0})
 
 	found := d.agreeing(strings.Join(scripts, ""))
-	if !strings.Contains(found, "ann@wrong.example") || !strings.Contains(found, "ann@example.com") {
+	if !regexp.MustCompile(`(?s)ann@wrong.example.*ann@example.com`).MatchString(found) {
 		d.Errorf("the present or the past address is missing:\n%s", found)
 	}
-	d.shellPrints("grep -c red,2 teams.csv; kvctl record list users; kvctl record list posts", "1\n"+
-		"red ann\t"+`{"Team":"red","ID":"ann","Email":"ann@example.com","Age":31}`+"\n"+
-		"red hello\t"+`{"Team":"red","ID":"hello","Author":"ann"}`+"\n")
+	d.shellPrints("grep -c red,2 teams.csv; kvctl record list users; kvctl record list posts",
+		"1\nred ann\t"+`{"Team":"red","ID":"ann","Email":"ann@example.com","Age":31}`+"\n"+
+			"red hello\t"+`{"Team":"red","ID":"hello","Author":"ann"}`+"\n")
 }
 
 // moveInFromSQLite runs the scripts of that section.

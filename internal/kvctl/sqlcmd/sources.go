@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/kvctl/backup"
@@ -15,8 +16,8 @@ import (
 
 // engineOptions says what the statement may read.
 func (j *job) engineOptions(c *console.Console) (sqlengine.Options, error) {
-	o := sqlengine.Options{Main: sourceOf(&j.origin, *c), Files: j.files, Check: j.checkTenants,
-		Progress: progress(c)}
+	o := sqlengine.Options{Main: sourceOf(&j.origin, c.Clone()), Files: j.files,
+		Check: j.checkTenants, Progress: progress(c)}
 	for _, tenant := range j.tenancy.Tenants {
 		o.Tenants = append(o.Tenants, tenant.Parts...)
 	}
@@ -30,16 +31,21 @@ func (j *job) engineOptions(c *console.Console) (sqlengine.Options, error) {
 	past.Choice = j.origin.Choice
 	past.DirKeys = nil
 	j.origin.Choice = backup.Choice{DirKeys: j.origin.DirKeys}
-	o.Past = sourceOf(past, console.Console{Errs: c.Errs, Getenv: c.Getenv, Buckets: c.Buckets})
+	o.Past = sourceOf(past, c.WithoutConnection())
 	return o, flags.Set("backup", j.past)
 }
 
 // sourceOf returns the reads of an origin. A statement reads it twice, first for its tables and
 // then for the records, but what there is to say about the origin is said once.
-func sourceOf(origin *data.Origin, c console.Console) sqlengine.Source {
+func sourceOf(origin *data.Origin, c *console.Console) sqlengine.Source {
 	c.Errs = withoutRepeats{c.Errs, map[string]bool{}}
 	return func(ctx context.Context, q admin.Query, f func(admin.Page) error) error {
-		return origin.Read(ctx, &c, q, f)
+		err := origin.Read(ctx, c, q, f)
+		if !origin.Cut.IsZero() {
+			// "1d ago" and "latest" move on, but all reads must see the same restore point.
+			origin.At = origin.Cut.Format(time.RFC3339Nano)
+		}
+		return err
 	}
 }
 
