@@ -181,7 +181,8 @@ func (w *writer) runAgain(ctx context.Context, agreed *forecast, count int) erro
 			"again", now.shortened, agreed.shortened)
 	}
 	for i, e := range now.effects {
-		was := agreed.effects[agreed.effectOn(e.Table)]
+		at := agreed.effectOn(e.Table)
+		was := agreed.effects[at]
 		if i == 0 { // the target, whose dropped rows must not hide a growth
 			was.Deleted -= w.dropped
 		}

@@ -38,7 +38,7 @@ func checkAccount(r *rig, b bank, before []account, got result) []account {
 	lines, err := csv.NewReader(strings.NewReader(got.out)).ReadAll()
 	testkit.Must(r, err)
 	for _, line := range lines[min(1, len(lines)):] {
-		states[line[0]] = rowState(line[1])
+		states[strings.TrimPrefix(line[0], "'")] = rowState(line[1])
 	}
 	after := all(r, b.accounts)
 	gains := map[rowState]map[int64]int{}

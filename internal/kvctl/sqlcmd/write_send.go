@@ -2,7 +2,6 @@ package sqlcmd
 
 import (
 	"context"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/kvctl/console"
 	"github.com/hessonite/kv/internal/kvctl/data"
+	"github.com/hessonite/kv/internal/kvctl/sheet"
 	"github.com/hessonite/kv/internal/table/format"
 )
 
@@ -193,16 +193,13 @@ func (w *writer) printCounts(heading string, count int, counts map[rowState]int)
 
 // printRemaining writes the IDs of the rows that are not done as CSV, which -attach can read.
 func (w *writer) printRemaining() error {
-	out := csv.NewWriter(w.c.Out)
-	isTerminal := console.IsTerminal(w.c.Out)
-	_ = out.Write([]string{"_id", "state"}) // out.Error has the error
+	out := sheet.NewWriter(w.c.Out, ',')
+	out.WriteHeader([]string{"_id", "state"})
+	var err error
 	w.list.eachRemaining(func(id string, state rowState) bool {
-		text := parseID(id)
-		if isTerminal {
-			text = console.Escape(text)
-		}
-		return out.Write([]string{text, string(state)}) == nil
+		row := []sheet.Cell{sheet.Text("_id", parseID(id)), sheet.Text("state", string(state))}
+		err = out.Write(row)
+		return err == nil
 	})
-	out.Flush()
-	return errors.Join(out.Error(), w.list.err())
+	return errors.Join(err, out.Close(), w.list.err())
 }

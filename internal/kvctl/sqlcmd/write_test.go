@@ -114,14 +114,35 @@ func TestTheRestAfterALateRefusalCanBeRepeated(t *testing.T) {
 		got := r.sql("UPDATE accounts SET cents = 1, email = iif(id = 300, 'x', email)", 4,
 			"Updated: 249", "changed meanwhile: 1", "Refused: 1", "Not sent: 49")
 		r.onDial = nil
-		rest := filepath.Join(t.TempDir(), "rest.csv")
-		testkit.Must(t, os.WriteFile(rest, []byte(got.out), 0o600))
-		r.typing(nil, []string{"-yes", "-attach", "rest=" + rest,
-			"UPDATE accounts SET cents = cents + 1 WHERE _id IN (SELECT _id FROM rest)"}, 0,
+		r.typing(nil, attachRest(t, got.out, "UPDATE accounts SET cents = cents + 1"), 0,
 			"Updated: 51")
 		r.selects("SELECT min(cents), max(cents), sum(visits) FROM accounts WHERE id > 0", "1,1,1")
 		isSound(r, b.accounts)
 	})
+}
+
+func TestARemainingIDIsNoFormula(t *testing.T) {
+	type user struct{ Name, Note string }
+	onNode(t, func(r *rig) {
+		users := kvtable.New("users", func(u user) kvtable.Key { return kvtable.K(u.Name) })
+		r.prepare(users)
+		put(r, users, user{Name: "ann"})
+		add := func() { put(r, users, user{Name: "=cmd()"}, user{Name: "'zoë, 7"}) }
+		out := r.agreeing(add, "UPDATE users SET note = 'a'", 4).out
+		if !strings.Contains(out, "\n'=cmd()#,") {
+			t.Errorf("the output is %q", out)
+		}
+		r.typing(nil, attachRest(t, out, "DELETE FROM users"), 0, "Deleted: 2")
+		r.selects("SELECT name FROM users", "ann")
+	})
+}
+
+// attachRest returns the arguments that limit a statement to the remaining records in an output.
+func attachRest(t *testing.T, out, statement string) []string {
+	rest := filepath.Join(t.TempDir(), "rest.csv")
+	testkit.Must(t, os.WriteFile(rest, []byte(out), 0o600))
+	return []string{"-yes", "-attach", "rest=" + rest,
+		statement + " WHERE _id IN (SELECT _id FROM rest)"}
 }
 
 func TestACascadeBeyondOneTransactionGoesInSteps(t *testing.T) {
@@ -155,7 +176,7 @@ func TestTheStatementRunsAgainAfterTheQuestion(t *testing.T) {
 
 		got := r.agreeing(func() { put(r, b.accounts, account{ID: 8, Email: "8"}) },
 			"UPDATE accounts SET visits = 1", 4, "Updated: 4", "only after the question: 1")
-		want := "_id,state\n" + kvtable.K(8).String() + ",selected after the question\n"
+		want := "\ufeff_id,state\n'" + kvtable.K(8).String() + ",selected after the question\n"
 		if got.out != want {
 			t.Errorf("the output is %q, want %q", got.out, want)
 		}
