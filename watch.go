@@ -141,6 +141,9 @@ func AllGroups() WatchOption { return allGroups{} }
 
 type progress time.Duration
 
+// Interval lets a table's watch report its progress over the events that it skips.
+func (d progress) Interval() time.Duration { return time.Duration(d) }
+
 func (d progress) applyWatch(c *watchConfig) {
 	c.clash = c.clash || c.progress != 0 && c.progress != time.Duration(d)
 	c.progress = time.Duration(d)

@@ -45,6 +45,8 @@ func TestStandaloneBecomesThreePeersAndBack(t *testing.T) {
 		c.roll("bac", "c")
 		c.stop("abc")
 		fails(c.T, Standalone(c.Context(), dir), kv.ErrInvalid, "only voter")
+		// A host that is killed leaves the folder of its sockets.
+		must(c.T, os.Mkdir(filepath.Join(c.options("c").Dir, "run"), 0o700))
 		must(c.T, Standalone(c.Context(), c.options("c").Dir))
 		c.countAlone(c.options("c").Dir, 3)
 	})

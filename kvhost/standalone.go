@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/localsock"
 	"github.com/hessonite/kv/internal/storage/badger"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/survey"
@@ -123,7 +124,7 @@ func putHostAside(fsys disk.FS, dir string) error {
 	for _, f := range files {
 		switch stem, _ := mux.Parse(cluster.NodeID(f.Name())); stem {
 		case nodeDir, voterDir, retiredDir, ownerFile, ownerFile + disk.TempSuffix, formerFile,
-			formerFile + disk.TempSuffix:
+			formerFile + disk.TempSuffix, localsock.Folder:
 			if err := disk.MkdirAll(fsys, aside); err != nil {
 				return err
 			}

@@ -232,6 +232,20 @@ func ExamplePeriodic() {
 	// report runs next at 03:00
 }
 
+// The handler of an hourly schedule bills each hour once, even if periods are skipped.
+func ExampleJob_since() {
+	bill := func(ctx context.Context, n *kv.Node, j *kvqueue.Job[Mail]) error {
+		return n.Transact(ctx, func(tx *kv.Tx) error {
+			hours := j.Period.Sub(j.Since) / time.Hour // more than 1 after skipped or dead hourly runs
+			tx.Add([]byte("hours-billed"), int64(hours))
+			return j.Done(tx)
+		})
+	}
+	hourly := kvqueue.Periodic(mails, "billing", kvqueue.Schedule{Every: time.Hour}, Mail{})
+	_, stop := start(hourly, kvqueue.Worker(mails, 1, bill))
+	defer stop()
+}
+
 // A schedule is created and removed together with its tenant.
 func ExampleQueue_RepeatTx() {
 	ctx := context.Background()

@@ -58,8 +58,8 @@ type peers struct {
 // notePeers lets the tries see the consumers that the watch cache has.
 func (c *consumer) notePeers() { c.peers.Store(&peers{leases: slices.Clone(c.cache.members)}) }
 
-// noteType tells the queue of the consumer's type, which must happen before it has a lease. A full
-// store must drain, so the consumer then goes without.
+// noteType tells the queue of the consumer's type, which must happen before it has a lease. A store
+// that has used up its reserve must drain, so the consumer then goes without.
 func (c *consumer) noteType(ctx context.Context) error {
 	if len(c.valueType.Fields.Paths()) == 0 {
 		return nil

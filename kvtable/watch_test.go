@@ -88,6 +88,25 @@ func TestANewIndexIsNoChange(t *testing.T) {
 	})
 }
 
+func TestProgressGoesOnWhileAnIndexIsBuilt(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		old, next := New("users", userID), New("users", userID)
+		next.Index("age", age)
+		must(t, put(t, n, old, user{ID: "a", Age: 1}))
+		from, err := n.Position(t.Context(), kv.AllGroups())
+		must(t, err)
+		must(t, next.Prepare(t.Context(), n))
+		began := time.Now()
+		for c, err := range old.Watch(t.Context(), n, Key{}, from, kv.Progress(time.Hour)) {
+			must(t, err)
+			if !c.ID.IsZero() || c.Position == from || time.Since(began) >= time.Hour {
+				t.Errorf("got %+v after %v, want only a later position", c, time.Since(began))
+			}
+			break
+		}
+	})
+}
+
 func TestALongerExpiryIsNoChangeButAnExpiryIs(t *testing.T) {
 	testkit.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {

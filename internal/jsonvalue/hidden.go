@@ -100,15 +100,53 @@ func mayHide(t reflect.Type, seen map[reflect.Type]bool) bool {
 
 // CheckHidden returns an error if a hidden field has data in v, and none in back, which was decoded
 // from the JSON of v. back may be the zero Value if no part of the type has JSON methods.
-func (all *Types) CheckHidden(v, back reflect.Value) error { return all.checkHidden(v, back, 0) }
+func (all *Types) CheckHidden(v, back reflect.Value) error {
+	w := hiddenWalk{Types: all}
+	return w.checkHidden(v, back, 0)
+}
 
-func (all *Types) checkHidden(v, back reflect.Value, depth int) error {
-	// The depth ends a cycle through fields that a type's own methods leave out.
-	if !v.IsValid() || depth > 2*maxDepth {
+// hiddenWalk is one call of CheckHidden.
+type hiddenWalk struct {
+	*Types
+	// seen ends a cycle through fields that a type's own methods leave out.
+	seen map[reference]bool
+}
+
+// reference identifies what a pointer, a slice or a map leads to.
+type reference struct {
+	of      reflect.Type
+	address uintptr
+	length  int
+}
+
+// cycleDepth is the depth from which a walk looks for cycles. Most values are flatter.
+const cycleDepth = 16
+
+// hasSeen notes a value, and reports whether the walk has been there before.
+func (w *hiddenWalk) hasSeen(v reflect.Value) bool {
+	r := reference{of: v.Type()}
+	switch v.Kind() {
+	case reflect.Pointer, reflect.Map:
+		r.address = v.Pointer()
+	case reflect.Slice:
+		r.address, r.length = v.Pointer(), v.Len()
+	default:
+		return false
+	}
+	if w.seen == nil {
+		w.seen = map[reference]bool{}
+	}
+	wasSeen := w.seen[r]
+	w.seen[r] = true
+	return wasSeen
+}
+
+func (w *hiddenWalk) checkHidden(v, back reflect.Value, depth int) error {
+	if !v.IsValid() {
 		return nil
 	}
-	t := all.of(v.Type())
-	if !t.mayHide {
+	t := w.of(v.Type())
+	if !t.mayHide || depth > cycleDepth && w.hasSeen(v) {
 		return nil
 	}
 	if back.IsValid() && back.Type() != v.Type() {
@@ -122,19 +160,19 @@ func (all *Types) checkHidden(v, back reflect.Value, depth int) error {
 		if back.IsValid() {
 			back = back.Elem()
 		}
-		return all.checkHidden(v.Elem(), back, depth+1)
+		return w.checkHidden(v.Elem(), back, depth+1)
 	case reflect.Struct:
-		return all.checkHiddenFields(t, v, back, depth+1)
+		return w.checkHiddenFields(t, v, back, depth+1)
 	}
 	for key, element := range v.Seq2() {
-		if err := all.checkHidden(element, elementOf(back, key), depth+1); err != nil {
+		if err := w.checkHidden(element, elementOf(back, key), depth+1); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (all *Types) checkHiddenFields(t *typeInfo, v, back reflect.Value, depth int) error {
+func (w *hiddenWalk) checkHiddenFields(t *typeInfo, v, back reflect.Value, depth int) error {
 	for _, f := range t.hidden {
 		isBack := back.IsValid() && !back.Field(f.Index[0]).IsZero()
 		if isBack || !holdsData(v.Field(f.Index[0])) {
@@ -152,7 +190,7 @@ func (all *Types) checkHiddenFields(t *typeInfo, v, back reflect.Value, depth in
 		if back.IsValid() {
 			inner = back.Field(f.Index[0])
 		}
-		if err := all.checkHidden(v.Field(f.Index[0]), inner, depth); err != nil {
+		if err := w.checkHidden(v.Field(f.Index[0]), inner, depth); err != nil {
 			return err
 		}
 	}

@@ -48,6 +48,22 @@ func marshalError(v any) error {
 	return err
 }
 
+// linked stands for a type whose JSON methods leave out the way back to its parent.
+type linked struct {
+	Parent   *linked
+	Children []*linked
+	Value    any
+}
+
+func TestTheSearchForHiddenFieldsEndsAtACycle(t *testing.T) {
+	root := new(linked)
+	root.Children = []*linked{{Parent: root}, {Parent: root}}
+	v := reflect.ValueOf(root)
+	if err := new(Types).CheckHidden(v, v); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestHiddenFields(t *testing.T) {
 	set := login{"ann", "x"}
 	for name, c := range map[string]struct {

@@ -3,18 +3,18 @@ package jsonvalue
 import (
 	"runtime/debug"
 	"strings"
-	"sync"
 )
 
 // This file tells the program's own types, which its authors can tag, from those of its libraries.
 
-var buildInfo = sync.OnceValue(func() *debug.BuildInfo {
+// buildInfo is a variable so that a test can pose as another program.
+var buildInfo = func() *debug.BuildInfo {
 	info, found := debug.ReadBuildInfo()
 	if !found {
 		return new(debug.BuildInfo)
 	}
 	return info
-})
+}
 
 func isOfMainModule(pkg string) bool { return isOfMain(buildInfo(), pkg) }
 

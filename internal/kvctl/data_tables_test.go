@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"regexp"
 	"strings"
 	"sync"
@@ -233,6 +234,10 @@ func TestSumsAndPartitionsStayRight(t *testing.T) {
 		both(3, 100, 1)
 		d.typing(strings.NewReader("yes\n"), "import -overwrite red.jsonl", 0, "Imported: 6")
 		d.kvctl("import -overwrite red.jsonl", 0, "Imported: 6") // nothing differs any more
+		d.must(n.Set(d.Context(), []byte("session"), nil, kv.TTL(time.Hour)))
+		d.must(os.WriteFile("session.jsonl", []byte(d.results("export", "session")), 0o600))
+		d.must(n.Persist(d.Context(), []byte("session")))
+		d.kvctl("import -overwrite session.jsonl", 1, "-overwrite replaces: 1.")
 		both(3, 90, 1)
 		d.prints("delete -yes -record -prefix kvtable/*/r/red#", "6\n")
 		both(0, 0, 1)

@@ -3,13 +3,16 @@
 package kvctl
 
 import (
+	"context"
 	"errors"
 	"flag"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/kvctl/console"
@@ -126,41 +129,23 @@ func TestDirReachesAWholeCluster(t *testing.T) {
 	d.kvctl("handover -dir n1 n2", 1, "run kvctl on its host")
 }
 
-// The service must neither fail, nor open the store while kvctl has it.
-func TestAStartWaitsForKvctl(t *testing.T) {
+// An operator may leave the question open for any time.
+func TestAQuestionOfKvctlHoldsUpNoStart(t *testing.T) {
 	testkit.RealTime(t)
 	d := localDesk(t)
 	d.must(d.startLocalHost(kvhost.Options{Dir: "data"}, requiringBonus()).Close())
-	waits := make(logSignal, 1)
-	started := make(chan error, 1)
-	startService := func() {
-		go func() {
-			o := kvhost.Options{Dir: "data", Log: slog.New(slog.NewTextHandler(waits, nil))}
-			h, err := kvhost.Start(t.Context(), o, balances()) // the fence would refuse this release
-			if err == nil {
-				err = h.Close()
-			}
-			started <- err
-		}()
-		select {
-		case <-waits:
-		case err := <-started:
-			t.Fatalf("the start did not wait: %v", err)
+	runService := meanwhile(func() {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		h, err := kvhost.Start(ctx, kvhost.Options{Dir: "data"}, requiringBonus())
+		if err == nil {
+			err = h.Close()
 		}
-	}
-	d.typing(yesAfter(startService), "migration unfence -dir data balances bonus", 0, "Unfenced")
-	d.must(<-started)
-}
-
-// logSignal is a log that signals when a start says that it waits.
-type logSignal chan struct{}
-
-func (s logSignal) Write(line []byte) (int, error) {
-	if strings.Contains(string(line), "the start waits for its end") {
-		select {
-		case s <- struct{}{}:
-		default:
+		if err != nil {
+			t.Error(err)
 		}
-	}
-	return len(line), nil
+	})
+	answer := io.MultiReader(runService, strings.NewReader("yes\n"))
+	d.typing(answer, "migration unfence -dir data balances bonus", 0, "Unfenced")
+	d.startLocalHost(kvhost.Options{Dir: "data"}, balances()) // the fence would refuse this release
 }

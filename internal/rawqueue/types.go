@@ -43,7 +43,7 @@ func (q Queue) NoteType(tx *kv.Tx, t jsonvalue.Type) error {
 	before := all.encode()
 	all.start(t)
 	if stored := all.encode(); !bytes.Equal(stored, before) {
-		tx.Set(q.Key(types), stored)
+		tx.Set(q.Key(types), stored, reserve...) // or a full store could not drain its old jobs
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"slices"
+	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/table/format"
@@ -25,11 +26,23 @@ type Feed struct {
 	r      kv.Reader
 	prefix Key
 	events iter.Seq2[kv.Event, error]
+	opts   []kv.WatchOption
+}
+
+// progressInterval returns that of the option kv.Progress, or zero.
+func (f *Feed) progressInterval() time.Duration {
+	for _, o := range f.opts {
+		if p, ok := o.(interface{ Interval() time.Duration }); ok {
+			return p.Interval()
+		}
+	}
+	return 0
 }
 
 // Follow returns the feed of kvtable's Table.Follow.
 func (t *Table) Follow(ctx context.Context, n *kv.Node, prefix Key, opts []kv.WatchOption) *Feed {
-	return &Feed{t, n.Reader(ctx), prefix, n.Follow(ctx, t.Keys.Record(prefix.Text), opts...)}
+	events := n.Follow(ctx, t.Keys.Record(prefix.Text), opts...)
+	return &Feed{t, n.Reader(ctx), prefix, events, opts}
 }
 
 // Watch returns the feed of kvtable's Table.Watch.
@@ -37,7 +50,8 @@ func (t *Table) Watch(
 	ctx context.Context, n *kv.Node, prefix Key, from kv.Position, opts []kv.WatchOption,
 ) *Feed {
 	opts = append(slices.Clip(opts), kv.AllGroups())
-	return &Feed{t, n.Reader(ctx), prefix, n.Watch(ctx, t.Keys.Record(prefix.Text), from, opts...)}
+	events := n.Watch(ctx, t.Keys.Record(prefix.Text), from, opts...)
+	return &Feed{t, n.Reader(ctx), prefix, events, opts}
 }
 
 // Run yields each change, after it has stored the value in v. It skips the writes that only
@@ -51,6 +65,8 @@ func (f *Feed) Run(v any, yield func(*Event, error) bool) {
 	}
 	// While Follow makes its copy, an event may be the only one for its record, whoever wrote that.
 	isCopying := false
+	interval := f.progressInterval()
+	var progressAt time.Time // when a skipped event has last been reported as progress
 	for e, err := range f.events {
 		isCopying = e.Reset || (isCopying && !e.Complete)
 		c = Event{Deleted: e.Deleted, Expired: e.Expired, Reset: e.Reset,
@@ -63,9 +79,13 @@ func (f *Feed) Run(v any, yield func(*Event, error) bool) {
 			var rec *format.Record
 			rec, err = t.Parse(kv.Item{Key: e.Key, Value: e.Value, Version: e.Version})
 			if err == nil && rec.IsMaintenance && !isCopying {
-				continue
-			}
-			if err == nil {
+				// The node takes this event for delivered, and so reports no progress itself.
+				if interval <= 0 || time.Since(progressAt) < interval {
+					continue
+				}
+				progressAt = time.Now()
+				c = Event{Position: c.Position}
+			} else if err == nil {
 				err = t.DecodeInto(v, rec)
 			}
 		}

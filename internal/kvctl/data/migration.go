@@ -5,7 +5,9 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 
+	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/kvctl/client"
 	"github.com/hessonite/kv/internal/kvctl/console"
@@ -80,13 +82,29 @@ func (j *migrationJob) run(ctx context.Context, c *console.Console, args []strin
 	if c.HasAddrFlag() || !client.IsStopped(ctx, c) {
 		return j.runOnline(ctx, c)
 	}
-	n, store, err := offline.OpenSingle(ctx, c.Dir(), j.keys)
-	if err != nil {
-		return err
+	// The store is closed during the question, because a start of the service would wait for it.
+	var n *kv.Node
+	var store io.Closer
+	closeStore := func() error {
+		if n == nil {
+			return nil
+		}
+		n = nil
+		return store.Close()
 	}
-	defer func() { err = errors.Join(err, store.Close()) }()
-	return j.askAndSend(ctx, c, func(m admin.MigrationCommand) (admin.MigrationResult, error) {
-		return rawtable.MigrationCommand{MigrationCommand: m, Node: n, IsStopped: true}.Run(ctx)
+	defer func() { err = errors.Join(err, closeStore()) }()
+	return j.askAndSend(ctx, c, func(m admin.MigrationCommand) (r admin.MigrationResult, err error) {
+		if n == nil {
+			n, store, err = offline.OpenSingle(ctx, c.Dir(), j.keys)
+			if err != nil {
+				return r, err
+			}
+		}
+		r, err = rawtable.MigrationCommand{MigrationCommand: m, Node: n, IsStopped: true}.Run(ctx)
+		if m.Preview {
+			err = errors.Join(err, closeStore())
+		}
+		return r, err
 	})
 }
 

@@ -51,6 +51,7 @@ func (s *setJob) setRecord(ctx context.Context, c *console.Console, e admin.Entr
 	}
 	answer, err := sendEdit(ctx, c, table, old, e.Value)
 	if errors.Is(err, ErrNotTaken) {
+		s.IfVersion = &now // a program may return and write while the question is open
 		return s.writeUnchecked(ctx, c, e)
 	}
 	if err != nil {

@@ -27,7 +27,7 @@ func (j *importJob) confirmOverwrite(ctx context.Context, c *console.Console, na
 		return c.Confirm(ctx, "-overwrite replaces what the keys hold. "+undoWarning+
 			" kvctl cannot count them, because it can read this source only once.")
 	}
-	counter := &overwriteCounter{job: j, values: map[string][]byte{}}
+	counter := &overwriteCounter{job: j, values: map[string]admin.Entry{}}
 	read, closeSource, err := j.open(ctx, c, name, counter)
 	if err != nil {
 		return err
@@ -58,7 +58,7 @@ type overwriteCounter struct {
 	read uint
 
 	// values has the entries that wait for the comparison, by their keys. size is theirs in bytes.
-	values map[string][]byte
+	values map[string]admin.Entry
 	size   int
 
 	differ   int
@@ -80,7 +80,7 @@ func (o *overwriteCounter) Put(e admin.Entry) error {
 	if o.read <= o.job.skip || !o.isImported(key) {
 		return o.job.ctx.Err()
 	}
-	o.values[string(key)] = e.Value
+	o.values[string(key)] = e
 	o.size += len(key) + len(e.Value)
 	if len(o.values) == keysPerComparison || o.size >= admin.FullBytes {
 		o.failure = o.compare()
@@ -128,14 +128,15 @@ func (o *overwriteCounter) compare() error {
 	return err
 }
 
-// note counts a stored entry if the import would change its value.
+// note counts a stored entry if the import would change its value or its expiry.
 func (o *overwriteCounter) note(stored admin.Entry) {
-	value, isWaiting := o.values[string(stored.Key)]
+	next, isWaiting := o.values[string(stored.Key)]
 	if !isWaiting {
 		return
 	}
 	delete(o.values, string(stored.Key)) // a repeated request must not count it again
-	if hasValue(stored, value) || format.CoversSequence(stored.Key, stored.Value, value) {
+	isSame := hasValue(stored, next.Value) && stored.Expires == next.Expires
+	if isSame || format.CoversSequence(stored.Key, stored.Value, next.Value) {
 		return
 	}
 	o.differ++

@@ -139,7 +139,7 @@ func (s *Statement) compile() (err error) {
 	case s.compiled.BindCount() > 0:
 		return errors.New("the statement has a parameter; write its value in its place")
 	}
-	if err := s.checkQuotedBools(); err != nil {
+	if err := cmp.Or(s.checkQuotedBools(), s.checkDecimalResults()); err != nil {
 		return err
 	}
 	if err := s.completeTarget(); err != nil {

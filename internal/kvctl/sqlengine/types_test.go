@@ -80,7 +80,12 @@ func TestValuesKeepTheirMeaning(t *testing.T) {
 		"SELECT name FROM items WHERE price > 10":      "b",
 		"SELECT name FROM items WHERE price = 9.5":     "a",
 		"SELECT name FROM items WHERE price = '100.1'": "b",
-		"SELECT decimal_sum(price) FROM items":         "109.60",
+
+		"SELECT name FROM items WHERE coalesce(price, 0) > 100":               "!CAST",
+		"SELECT paid FROM items GROUP BY 1 HAVING 100 <= max(items.price)":    "!CAST",
+		"SELECT name FROM items WHERE CAST(coalesce(price, 0) AS REAL) > 100": "b",
+
+		"SELECT decimal_sum(price) FROM items": "109.60",
 
 		"SELECT paid FROM items":                                     "true; false; false",
 		"SELECT name FROM items WHERE paid = true":                   "a",

@@ -10,6 +10,7 @@
 //	schema.go      the list of indexes
 //	types.go       the types of the programs, and the secret of cursors
 //	accepted.go    the declarations with which programs have started
+//	description.go the columns of their types, for kvctl sql
 //	roster.go      the programs that are running
 //	checks.go      what their checks have found
 //	question.go    whether they agree with a starting build on the keys of a record

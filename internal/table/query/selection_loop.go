@@ -41,6 +41,7 @@ type loop struct {
 	given       givenIDs
 	span        table.Span // of the order, at its start
 	start       loopStart
+	inSnapshot  bool // it runs in a snapshot of its own, which the body cannot change
 }
 
 // All calls yield when it has decoded a value into v, or has failed.
@@ -73,7 +74,7 @@ func (l *loop) yield(p *plan) bool {
 		needed += min(batch, kv.MaxValueSize)
 	}
 	l.err = l.call.Pause(needed + l.given.held)
-	if l.err != nil && l.yielded > 1 && l.given.held > 0 {
+	if l.err != nil && l.inSnapshot && l.yielded > 1 && l.given.held > 0 {
 		// Further IDs matter only if the loop loses its snapshot, so it goes on without them.
 		l.given.freeze()
 		l.err = l.call.Pause(needed + l.given.held)
@@ -206,6 +207,7 @@ func (l *loop) runOnce(r kv.Reader) error {
 // behind the loop, so it passes over the whole order again for the IDs that it has not yielded.
 // Either way, it skips the records that were inserted since its start.
 func (l *loop) runInSnapshot(r kv.Reader) error {
+	l.inSnapshot = true
 	p := newPlan(l.Selection, r, l.call, l.value)
 	defer p.close()
 	if err := p.prepare(l.query); err != nil {

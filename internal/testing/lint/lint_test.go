@@ -254,6 +254,7 @@ func TestLintNothingIsLeftToDo(t *testing.T) {
 	for _, suffix := range []string{".go", ".md"} {
 		lintFiles(t, suffix, func(path, text string) {
 			for i, line := range strings.Split(text, "\n") {
+				line = strings.ReplaceAll(line, "XX"+"X_", "") // protobuf's own fields begin so
 				for _, m := range marks {
 					if strings.Contains(line, m) {
 						t.Errorf("%s:%d: %s", path, i+1, m)

@@ -1,6 +1,6 @@
 //go:build heavy
 
-package data
+package data_test
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/testing/testkit"
+	"github.com/hessonite/kv/kvhttp/internal/data"
 	"github.com/hessonite/kv/kvtable"
 )
 
@@ -47,7 +48,7 @@ func TestAWatchYieldsEachWriteOfKvctl(t *testing.T) {
 		} {
 			value := bytes.Replace(stored.Value, []byte("Ann"), []byte(name), 1)
 			w.List = []admin.Entry{{Key: stored.Key, Value: value}}
-			_, err := Write(ctx, n, w)
+			_, err := data.Write(ctx, n, w)
 			must(t, err)
 			synctest.Sleep(5 * time.Second)
 			if len(names) != 1 || <-names != name {
