@@ -109,11 +109,11 @@ func (all *Types) CheckHidden(v, back reflect.Value) error {
 type hiddenWalk struct {
 	*Types
 	// seen ends a cycle through fields that a type's own methods leave out.
-	seen map[reference]bool
+	seen map[target]bool
 }
 
-// reference identifies what a pointer, a slice or a map leads to.
-type reference struct {
+// target identifies what a pointer, a slice or a map leads to.
+type target struct {
 	of      reflect.Type
 	address uintptr
 	length  int
@@ -124,7 +124,7 @@ const cycleDepth = 16
 
 // hasSeen notes a value, and reports whether the walk has been there before.
 func (w *hiddenWalk) hasSeen(v reflect.Value) bool {
-	r := reference{of: v.Type()}
+	r := target{of: v.Type()}
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Map:
 		r.address = v.Pointer()
@@ -134,7 +134,7 @@ func (w *hiddenWalk) hasSeen(v reflect.Value) bool {
 		return false
 	}
 	if w.seen == nil {
-		w.seen = map[reference]bool{}
+		w.seen = map[target]bool{}
 	}
 	wasSeen := w.seen[r]
 	w.seen[r] = true

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/internal/table/keypart"
 )
@@ -66,7 +67,8 @@ func (f *Feed) Run(v any, yield func(*Event, error) bool) {
 	// While Follow makes its copy, an event may be the only one for its record, whoever wrote that.
 	isCopying := false
 	interval := f.progressInterval()
-	var progressAt time.Time // when a skipped event has last been reported as progress
+	age := clock.Start().Elapsed
+	var nextProgress time.Duration // the age from which a skipped event is reported as progress
 	for e, err := range f.events {
 		isCopying = e.Reset || (isCopying && !e.Complete)
 		c = Event{Deleted: e.Deleted, Expired: e.Expired, Reset: e.Reset,
@@ -80,10 +82,10 @@ func (f *Feed) Run(v any, yield func(*Event, error) bool) {
 			rec, err = t.Parse(kv.Item{Key: e.Key, Value: e.Value, Version: e.Version})
 			if err == nil && rec.IsMaintenance && !isCopying {
 				// The node takes this event for delivered, and so reports no progress itself.
-				if interval <= 0 || time.Since(progressAt) < interval {
+				if interval <= 0 || age() < nextProgress {
 					continue
 				}
-				progressAt = time.Now()
+				nextProgress = age() + interval
 				c = Event{Position: c.Position}
 			} else if err == nil {
 				err = t.DecodeInto(v, rec)
