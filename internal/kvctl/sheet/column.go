@@ -14,7 +14,7 @@ import (
 type Column struct {
 	Name string
 	Kind Kind
-	// Doubt is set for Texts that look like numbers, but cannot be read without a guess.
+	// Doubt is set for Texts that look like numbers or dates, but cannot be read without a guess.
 	Doubt string
 
 	hasDecimalCommas bool
@@ -41,7 +41,9 @@ var (
 	formatted = regexp.MustCompile(`^[-−(]?(\p{Sc}\p{Zs}?)?-?` +
 		`(\d+|\d{1,3}([,'’\x{a0}\x{202f}]\d{3})+|\d{1,3}([. ]\d{3})+,\d+)([.,]\d+)?` +
 		`(\p{Zs}?[\p{Sc}%])?\)?$`)
-	isoTime = regexp.MustCompile(`^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?` +
+	// localDate matches dates that begin with the day or the month, and may have a time.
+	localDate = regexp.MustCompile(`^\d\d?([./-]\d\d?[./-]\d{4}|/\d\d?/\d\d)(,? \d\d?:\d\d.*)?$`)
+	isoTime   = regexp.MustCompile(`^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?` +
 		`(Z|[-+]\d\d(:?\d\d)?)?$`)
 )
 
@@ -49,7 +51,7 @@ var (
 type survey struct {
 	cells, integers, bools, times int
 	withPoint, withComma          int // numbers, if that is the decimal sign
-	formatted                     int
+	formatted, localDates         int
 
 	isSignClear bool   // some number has a sign that cannot mark thousands
 	eitherWay   string // a number whose sign can
@@ -72,6 +74,7 @@ func (s *survey) add(cell string) {
 	count(&s.integers, err == nil && strconv.FormatInt(n, 10) == cell)
 	count(&s.bools, strings.EqualFold(cell, "true") || strings.EqualFold(cell, "false"))
 	count(&s.times, isoTime.MatchString(cell))
+	count(&s.localDates, localDate.MatchString(cell))
 	count(&s.withPoint, isPlain)
 	count(&s.withComma, commaNumber.MatchString(cell))
 	isFormatted := isPlain || formatted.MatchString(cell)
@@ -99,6 +102,8 @@ func (s survey) decide(c *Column, separator rune) {
 		c.Kind = Bools
 	case s.times:
 		c.Kind = Times
+	case s.localDates:
+		c.Doubt = fmt.Sprintf("column %s has dates that begin with the day or the month", c.Name)
 	case s.withPoint:
 		if isUnclear && separator == ';' {
 			c.Doubt = s.signDoubt(c)

@@ -84,12 +84,12 @@ func (j *job) write(ctx context.Context, c *console.Console, s *sqlengine.Statem
 		return unchangedError(err)
 	}
 	count := w.list.counts()[pending]
-	if count == 0 {
-		return w.report(nil)
-	}
 	if j.dryRun {
 		console.PrintParagraphs(c.Errs, append(w.describe(f), "This was a dry run."))
 		return w.list.err()
+	}
+	if count == 0 {
+		return w.report(nil)
 	}
 	if err := c.Confirm(ctx, w.describe(f)...); err != nil {
 		return err

@@ -69,8 +69,8 @@ var sheetKinds = map[sheet.Kind]jsonvalue.ColumnKind{
 	sheet.Times:    jsonvalue.TimeColumn,
 }
 
-// attachSheet loads a CSV file into a temporary table. A column of numbers that cannot be read gets
-// another name, so that a statement cannot add them up by mistake, but can still have their text.
+// attachSheet loads a CSV file into a temporary table. A column of numbers or dates that cannot be
+// read gets another name, so that a statement cannot use them by mistake, but can have their text.
 func (s *Statement) attachSheet(f File, table *sheet.Table) error {
 	var definitions []string
 	names := Names{}
@@ -78,8 +78,8 @@ func (s *Statement) attachSheet(f File, table *sheet.Table) error {
 		name := c.Name
 		if c.Doubt != "" {
 			name += ":text"
-			s.renamed[fold(c.Name)] = fmt.Sprintf("in %s, %s; save them as plain numbers such as "+
-				"1234.5, or read their text from the column %s", f.Path, c.Doubt,
+			s.renamed[fold(c.Name)] = fmt.Sprintf("in %s, %s; save them in a plain form, such as "+
+				"1234.5 or 2024-03-01, or read their text from the column %s", f.Path, c.Doubt,
 				sqlite3.QuoteIdentifier(name))
 		}
 		definitions = append(definitions,
@@ -114,6 +114,34 @@ func insertRow(insert *sqlite3.Stmt, row ...any) error {
 		}
 	}
 	return insert.Exec()
+}
+
+// noteFileColumn notes that the statement reads a column of a table. SQLite reports a table of
+// which it reads no column with an empty name.
+func (s *Statement) noteFileColumn(schema, table, column string) {
+	isFile := slices.ContainsFunc(s.options.Files, func(f File) bool {
+		return fold(f.Name) == fold(schema) || fold(f.Name) == fold(table)
+	})
+	if isFile {
+		s.readsColumnOf[fold(table)] = s.readsColumnOf[fold(table)] || column != ""
+	}
+}
+
+// checkFilesAreRead refuses a statement that names the table of a file and none of its columns.
+// In `email IN (SELECT email FROM file)`, a column that the file is missing means that of the outer
+// table, and so the condition holds for every row.
+func (s *Statement) checkFilesAreRead() error {
+	if s.target == nil && hasWord(s.tokens, "count") && !hasWord(s.tokens, "where") {
+		return nil
+	}
+	for table, isRead := range s.readsColumnOf {
+		if !isRead {
+			return fmt.Errorf("the statement reads no column of %s, so it takes their names from "+
+				"another table; see them with SELECT * FROM kv_columns, and remove any title above "+
+				"the names in a CSV file", table)
+		}
+	}
+	return nil
 }
 
 // listColumns makes the table kv_columns, if the statement has that name and the store has not.

@@ -243,6 +243,15 @@ func TestAttachedFiles(t *testing.T) {
 	})
 	o.Files = o.Files[1:]
 	expect(t, o, map[string]string{"SELECT name FROM list WHERE vip = 'true'": "!without quotes"})
+
+	must(t, os.WriteFile(list, []byte("The teams\n\nname\ngreen\n"), 0o600))
+	expect(t, o, map[string]string{
+		"DELETE FROM a WHERE name IN (SELECT name FROM list)":                   "!title",
+		"SELECT n FROM a WHERE EXISTS (SELECT 1 FROM list WHERE name = a.name)": "!title",
+		"SELECT count(*) FROM list":                                             "2",
+	})
+	must(t, os.WriteFile(list, []byte("day\n01.03.2024\n15.02.2024\n"), 0o600))
+	expect(t, o, map[string]string{"SELECT * FROM list WHERE day >= '2024-02-01'": "!2024-03-01"})
 	for file, want := range map[File]string{{"a", list}: "!table a already",
 		{"x", dir}: "!no regular file", {"x", list + "s"}: "!no such file"} {
 		o.Files = []File{file}

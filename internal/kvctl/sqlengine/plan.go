@@ -139,7 +139,8 @@ func (s *Statement) compile() (err error) {
 	case s.compiled.BindCount() > 0:
 		return errors.New("the statement has a parameter; write its value in its place")
 	}
-	if err := cmp.Or(s.checkQuotedBools(), s.checkDecimalResults()); err != nil {
+	err = cmp.Or(s.checkQuotedBools(), s.checkDecimalResults(), s.checkFilesAreRead())
+	if err != nil {
 		return err
 	}
 	if err := s.completeTarget(); err != nil {
@@ -164,6 +165,7 @@ func (s *Statement) authorize(
 		return sqlite3.AUTH_OK
 	case sqlite3.AUTH_READ:
 		s.noteRead(schema, table)
+		s.noteFileColumn(schema, table, column)
 		if t := s.table(schema, table); t != nil && t.named(column) >= 0 {
 			t.used[t.named(column)] = true
 		}

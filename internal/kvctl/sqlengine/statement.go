@@ -53,6 +53,8 @@ type Statement struct {
 
 	// renamed explains, by their names in the files, the columns of CSV files that have other names.
 	renamed map[string]string
+	// readsColumnOf has the tables of files that the statement names, and whether it reads a column.
+	readsColumnOf map[string]bool
 	// failure is the first error of a callback. A collation has no other way to fail.
 	failure error
 }
@@ -60,7 +62,8 @@ type Statement struct {
 // Prepare compiles one SELECT, INSERT, UPDATE or DELETE. It reads the files and the descriptions of
 // the tables, but no records. The caller must close the result.
 func Prepare(ctx context.Context, text string, o Options) (*Statement, error) {
-	s := &Statement{options: o, text: text, tokens: tokenize(text), renamed: map[string]string{}}
+	s := &Statement{options: o, text: text, tokens: tokenize(text), renamed: map[string]string{},
+		readsColumnOf: map[string]bool{}}
 	if err := checkText(text, s.tokens); err != nil {
 		return nil, err
 	}
