@@ -205,7 +205,7 @@ func TestSurveyOfADiskThatFillsUp(t *testing.T) {
 		leave(0, 50)
 		time.Sleep(30 * time.Second)
 		surveyShows(t, n.Delete(ctx, tc.Key("k", 1)), "even for deletions")
-		if _, err := n.Get(ctx, []byte("ttl")); err != nil {
+		if _, err := n.Get(ctx, []byte("ttl")); !errors.Is(err, kv.ErrNotFound) {
 			t.Errorf("a read of the expired entry: %v", err)
 		}
 		surveyed(t, n, "disk_full")

@@ -86,7 +86,7 @@ func runHistories(t *testing.T, seed uint64) {
 			each(func(h *history) { h.start(host) })
 		}
 		time.Sleep(settled)
-		each(func(h *history) { h.work(h.hasRivals()) })
+		each(func(h *history) { h.work(h.hasRivals() || h.hasWritten) })
 		for range 2 {
 			each((*history).act)
 			time.Sleep(noticed)
@@ -106,7 +106,7 @@ type history struct {
 
 	model      deploymodel.Expiring
 	running    [clients + 1]*process // by host; the first host only stores
-	hasWritten bool                  // in the last act
+	hasWritten bool                  // in the last act, or between an end and a start
 }
 
 type process struct {
@@ -165,6 +165,7 @@ func (h *history) newProcess() *process {
 }
 
 func (h *history) stop(host int) {
+	h.hasWritten = false
 	if p := h.running[host]; p != nil {
 		h.note("%s ends on host %d", p.Name, host)
 		h.running[host] = nil
@@ -175,6 +176,7 @@ func (h *history) start(host int) {
 	p := h.newProcess()
 	h.note("%s starts on host %d", p.Name, host)
 	hasPassed := h.hasPassed(p.table.Prepare(h.t.Context(), h.hosts.Node(host)))
+	h.followWorkBeforeStart()
 	// The model's stories add no Expires that says "never", so it lets any record refuse a start.
 	// The rule counts only one that would get a time.
 	exists := h.model.Exists
@@ -183,6 +185,20 @@ func (h *history) start(host int) {
 	h.model.Exists = exists
 	if hasPassed {
 		h.running[host] = p
+	}
+}
+
+// followWorkBeforeStart lets the model's processes work before a start, if the real ones have. They
+// may or may not get to it between the end of one process and the start of the next.
+func (h *history) followWorkBeforeStart() {
+	worked := h.model
+	for _, p := range h.roster() {
+		worked.Work(p, h.roster())
+	}
+	if worked != h.model && h.state().Token == worked.Token {
+		h.model = worked
+		h.hasWritten = true // a check of the new process may have come before that write
+		h.note("all work before that start, which leaves %+v", h.model)
 	}
 }
 
