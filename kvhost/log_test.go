@@ -97,7 +97,8 @@ func ordinaryParts(t *testing.T) []kv.Part {
 	q := kvqueue.New[int]("q", kvqueue.Options{})
 	return []kv.Part{
 		kvqueue.Worker(q, 2, func(context.Context, *kv.Node, *kvqueue.Job[int]) error { return nil }),
-		kvqueue.Periodic(q, "tick", kvqueue.Schedule{Every: time.Second}, 0),
+		// A restart is shorter than this period. A skipped one would be worth a warning.
+		kvqueue.Periodic(q, "tick", kvqueue.Schedule{Every: 10 * time.Second}, 0),
 		kvarchive.Part(kvarchive.Dir(t.TempDir()), kvarchive.Options{}),
 	}
 }

@@ -95,7 +95,7 @@ func TestLoopThatHasForgottenRecordsFailsOnlyIfItLosesItsSnapshot(t *testing.T) 
 			sel := WholeIndex(d.byScore).In([]table.Key{table.NewKey("red")})
 			l := &loop{Selection: sel, call: call, value: new(contact)}
 			l.given.held = MaxHeld
-			l.yield = func() bool {
+			l.body = func() bool {
 				if writes {
 					testtable.Put(t, n, d.contacts, contact{Org: "few"})
 				}
