@@ -9,7 +9,7 @@ replace (
 
 require (
 	github.com/hashicorp/go-hclog v1.6.3
-	github.com/hessonite/kv v0.0.0-20270110095421-fc875580e1bc
+	github.com/hessonite/kv v0.0.0-20270110133101-f253321db8ee
 	github.com/hessonite/kv/kvprom v0.0.0-00010101000000-000000000000
 	github.com/prometheus/client_golang v1.25.0
 	github.com/redis/go-redis/v9 v9.24.1

@@ -3,7 +3,7 @@ module github.com/hessonite/kv/kvprom
 go 1.27.0
 
 require (
-	github.com/hessonite/kv v0.0.0-20270110095421-fc875580e1bc
+	github.com/hessonite/kv v0.0.0-20270110133101-f253321db8ee
 	github.com/prometheus/client_golang v1.25.0
 	github.com/prometheus/client_model v0.6.3
 	github.com/prometheus/common v0.75.0

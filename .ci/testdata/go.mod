@@ -9,7 +9,7 @@ replace (
 )
 
 require (
-	github.com/hessonite/kv v0.0.0-20270110095421-fc875580e1bc
+	github.com/hessonite/kv v0.0.0-20270110133101-f253321db8ee
 	github.com/hessonite/kv/contrib/s3archive v0.0.0
 	github.com/hessonite/kv/kvprom v0.0.0
 	github.com/minio/minio-go/v7 v7.4.1

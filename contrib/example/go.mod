@@ -16,7 +16,7 @@ require (
 	github.com/go-co-op/gocron/v2 v2.23.2
 	github.com/gofiber/fiber/v2 v2.52.16
 	github.com/gofiber/fiber/v3 v3.7.0
-	github.com/hessonite/kv v0.0.0-20270110095421-fc875580e1bc
+	github.com/hessonite/kv v0.0.0-20270110133101-f253321db8ee
 	github.com/hessonite/kv/contrib/kvcertmagic v0.0.0-00010101000000-000000000000
 	github.com/hessonite/kv/contrib/kvgocron v0.0.0-00010101000000-000000000000
 	github.com/hessonite/kv/contrib/kvlimiter v0.0.0-00010101000000-000000000000

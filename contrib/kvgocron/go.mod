@@ -4,7 +4,7 @@ go 1.27.0
 
 require (
 	github.com/go-co-op/gocron/v2 v2.23.2
-	github.com/hessonite/kv v0.0.0-20270110095421-fc875580e1bc
+	github.com/hessonite/kv v0.0.0-20270110133101-f253321db8ee
 )
 
 require (

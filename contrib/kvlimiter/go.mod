@@ -3,7 +3,7 @@ module github.com/hessonite/kv/contrib/kvlimiter
 go 1.27.0
 
 require (
-	github.com/hessonite/kv v0.0.0-20270110095421-fc875580e1bc
+	github.com/hessonite/kv v0.0.0-20270110133101-f253321db8ee
 	github.com/ulule/limiter/v3 v3.11.2
 )
 

@@ -10,7 +10,7 @@ replace (
 
 require (
 	github.com/hashicorp/go-hclog v1.6.3
-	github.com/hessonite/kv v0.0.0-20270110095421-fc875580e1bc
+	github.com/hessonite/kv v0.0.0-20270110133101-f253321db8ee
 	github.com/hessonite/kv/examples v0.0.0-00010101000000-000000000000
 	golang.org/x/net v0.65.0
 	golang.org/x/sys v0.51.0
