@@ -152,9 +152,9 @@ func TestThePageTellsHowTheLastRunHasEnded(t *testing.T) {
 		s.consume(s.n, 1, succeed)
 		s.at(70).steerRun("Skip this run")
 		s.at(130).handlerSaw("01:00-01:00").pagesSay("done 1 min 10 s ago",
-			"Skipped 2000-01-01 00:02:00 UTC: cancelled before it began.")
+			"Has skipped 2000-01-01 00:02:00 UTC: cancelled before it began.")
 		s.at(190).handlerSaw("01:00-01:00", "03:00-03:00").pagesSay("done 10 s ago",
-			"Skipped 2000-01-01 00:02:00 UTC: cancelled")
+			"Has skipped 2000-01-01 00:02:00 UTC: cancelled")
 	})
 	inRunScene(t, "skipped when it was due", o, func(s *runScene) {
 		s.at(70).steerRun("Skip this run")
@@ -163,7 +163,7 @@ func TestThePageTellsHowTheLastRunHasEnded(t *testing.T) {
 	inRunScene(t, "cancelled while it ran", o, func(s *runScene) {
 		s.consume(s.n, 1, untilStopped)
 		s.at(70).steerRun("Skip this run")
-		s.at(75).handlerSaw("01:00-01:10").pagesSay("cancelled 5 s ago", "!Skipped")
+		s.at(75).handlerSaw("01:00-01:10").pagesSay("cancelled 5 s ago", "!Has skipped")
 	})
 	inRunScene(t, "cancelled and done by its handler", o, func(s *runScene) {
 		s.consume(s.n, 1, func(ctx context.Context, j *kvqueue.Job[int]) error {
@@ -197,7 +197,7 @@ func TestThePageTellsOfSkippedPeriodsAndTheLatestDeath(t *testing.T) {
 			<-time.After(130 * time.Second)
 			return nil
 		})
-		s.at(195).handlerSaw("01:00-03:10").pagesSay("Skipped 2000-01-01 00:02:00 UTC to " +
+		s.at(195).handlerSaw("01:00-03:10").pagesSay("Has skipped 2000-01-01 00:02:00 UTC to " +
 			"2000-01-01 00:03:00 UTC: an earlier run was still running.")
 	})
 	inRunScene(t, "many ranges", kvqueue.Options{}, func(s *runScene) {
@@ -206,7 +206,7 @@ func TestThePageTellsOfSkippedPeriodsAndTheLatestDeath(t *testing.T) {
 			s.at(10 + 120*i).steerRun("Skip this run")
 		}
 		s.open(mails).sees("00:07:00 UTC: cancelled", "00:03:00 UTC: cancelled", "!00:01:00 UTC: ")
-		s.open(periodic).sees("Earlier skipped periods Skipped 2000-01-01 00:01:00 UTC: cancelled")
+		s.open(periodic).sees("Earlier skipped periods Has skipped 2000-01-01 00:01:00 UTC: cancelled")
 	})
 	inRunScene(t, "the retry of an old run", kvqueue.Options{}, func(s *runScene) {
 		s.consume(s.n, 1, func(context.Context, *kvqueue.Job[int]) error {
@@ -332,7 +332,7 @@ func TestThePageAndTheStatusTellOfAHeldSchedule(t *testing.T) {
 
 		start(s.n, "sync", 1)
 		s.at(250).handlerSaw("01:00-01:00", "03:10-03:10", "04:00-04:00").pagesSay("done 10 s ago",
-			"Skipped 2000-01-01 00:03:00 UTC: no running process declared the schedule.")
+			"Has skipped 2000-01-01 00:03:00 UTC: no running process declared the schedule.")
 	})
 }
 

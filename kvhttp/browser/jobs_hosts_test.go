@@ -95,7 +95,7 @@ func TestJobsOfARealHostThroughARenamingAndARollback(t *testing.T) {
 	h.end(syscall.SIGTERM)
 	h.Schedule = "invoices"
 	h.start()
-	o.awaits(s, list, `billing .*none: the schedule is held.* invoices .*Skipped .*: no running `+
+	o.awaits(s, list, `billing .*none: the schedule is held.* invoices .*Has skipped .*: no running `+
 		`process declared the schedule`)
 	review(t, o.tab, "jobs-periodic-held")
 

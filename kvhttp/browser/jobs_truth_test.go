@@ -234,8 +234,8 @@ func TestTheDashboardKeepsEachSkippedPeriod(t *testing.T) {
 		page = record(dashboard(n), "/?queue=chores&periodic=all")
 	})
 	reads(t, page, "jobs-periodic-skipped",
-		"Skipped 2000-01-01 00:02:00 UTC: an earlier run was still running",
-		"Skipped 2000-01-01 00:05:00 UTC to 2000-01-01 00:06:00 UTC: the queue was paused")
+		"Has skipped 2000-01-01 00:02:00 UTC: an earlier run was still running",
+		"Has skipped 2000-01-01 00:05:00 UTC to 2000-01-01 00:06:00 UTC: the queue was paused")
 }
 
 func TestTheRetryOfAnOldRunHidesNoDeath(t *testing.T) {

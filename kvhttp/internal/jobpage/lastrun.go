@@ -67,7 +67,7 @@ func (e *explainer) lastRun(a address, p rawqueue.Series) (lastRun, error) {
 
 func (l *lastRun) describeSkips(record rawqueue.Record, now time.Time) {
 	for _, skip := range slices.Backward(record.Skips) {
-		text := "Skipped " + stamp(skip.First)
+		text := "Has skipped " + stamp(skip.First)
 		if !skip.Last.Equal(skip.First) {
 			text += " to " + stamp(skip.Last)
 		}
