@@ -166,7 +166,8 @@ func TestMonitoringAsksForWhatThereIs(t *testing.T) {
 		}
 		labelsOf[d.Name] = d.Labels
 	}
-	values := map[string][]string{}
+	// The nodes below have no queue.
+	values := map[string][]string{"state": {"due", "scheduled", "running", "dead"}}
 	bubble(t, func(t *testing.T) {
 		_, p, r := pair(t)
 		for name := range scrape(t, registry(t, p, r)) {
