@@ -225,7 +225,7 @@ func TestPageSaysThatItIsOld(t *testing.T) {
 		http.Error(w, "the service is not ready", http.StatusServiceUnavailable)
 	}))
 	until(t, tab, `!lost.hidden && /No answer since \d\d:.* not ready/.test(lost.textContent)`)
-	holds(t, tab, `$("h1").textContent.includes("writes work")`,
+	holds(t, tab, `$("h1").textContent.includes("does not answer")`,
 		`getComputedStyle($("main")).filter != "none"`)
 	for _, l := range looks {
 		if faults := l.audit(t, tab); len(faults) > 0 {
