@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/rawqueue"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // rollBack deploys the field cents, puts a job with it, and goes back to the type before.
@@ -47,6 +48,7 @@ func onlyJob(t *testing.T, n *kv.Node) string {
 }
 
 func TestAfterARollbackAJobWaitsForItsField(t *testing.T) {
+	testkit.Slow(t)
 	for _, opts := range [][]PutOption{nil, {Lane("acme")}, {Unique("a")}, {Coalesce("a")}} {
 		bubble(t, func(t *testing.T, n *kv.Node) {
 			rollBack(t, n, opts...)
@@ -107,6 +109,7 @@ func TestAJobRunsWithoutAFieldInDropped(t *testing.T) {
 }
 
 func TestOnlyAnOperatorsRunNowDropsAField(t *testing.T) {
+	testkit.Slow(t)
 	for _, wait := range []time.Duration{0, time.Hour} { // after an hour, the job is due
 		bubble(t, func(t *testing.T, n *kv.Node) {
 			q := New[refund[inCents]]("q", Options{Backoff: steady})
