@@ -46,7 +46,7 @@ type procedure struct {
 // installPrograms returns a directory with kvctl and the services.
 func installPrograms(t *testing.T) string {
 	bin := t.TempDir()
-	args := []string{"build", "-buildvcs=false", "-o", bin}
+	args := []string{"build", "-C", "../..", "-buildvcs=false", "-o", bin}
 	info, _ := debug.ReadBuildInfo()
 	if slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
 		args = append(args, "-race") // those packages are compiled already

@@ -38,6 +38,7 @@ func copyFromBackup(d *drill) {
 	d.services["n7"] = d.next("threehosts")
 	d.start("n7")
 	d.run("kvctl status")
+	d.run("kvctl jobs resume")
 	d.checkCopy("n7", original)
 }
 

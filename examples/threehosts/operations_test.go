@@ -69,6 +69,7 @@ var hostDrills = map[string][]procedure{
 	"failures": {
 		{"Unplanned failover", unplannedFailover},
 		{"A disk that is lost", lostDisk},
+		{"The only copy is damaged", repairSoundDirectory},
 		{"The disk of a node", lostDiskOfNode},
 		{"The disk of a voter", lostDiskOfVoter},
 	},
@@ -278,6 +279,14 @@ func quorumLostForGood(d *drill) {
 	d.run("kvctl status -wait healthy")
 	d.report("settled")
 	d.checkHosts(allPeers, allPeers)
+}
+
+// The tests of kvctl repair real damage. Here the command must leave a sound directory as it is.
+func repairSoundDirectory(d *drill) {
+	d.stop("n1")
+	d.says(d.do(d.on("n1", d.next("kvctl repair"))), "no table file is damaged")
+	d.start("n1")
+	d.report("healthy")
 }
 
 func lostDisk(d *drill) {

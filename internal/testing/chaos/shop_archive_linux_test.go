@@ -63,7 +63,7 @@ func TestShopIsArchived(t *testing.T) {
 		t.Error("there is no split between the cuts")
 	}
 	kvctl := filepath.Join(t.TempDir(), "kvctl")
-	archive.command("go", "build", "-o", kvctl, "github.com/hessonite/kv/cmd/kvctl")
+	archive.command("go", "build", "-C", "../../..", "-o", kvctl, "./cmd/kvctl")
 	for i := range *shopRestores {
 		m := cuts[i*(len(cuts)-1)/max(*shopRestores-1, 1)]
 		archive.checkRestore(kvctl, m, clients.transfers)
